@@ -60,7 +60,7 @@ export default {
     layer(
       'lease',
       ['base', 'model', 'machine', 'ports', 'wire', 'raft/types.ts'],
-      "Leases know the state, the messages between hosts and the dead-man's switch.",
+      'Leases know the state, the messages between hosts and the fencing watchdog.',
     ),
     layer(
       'control',
@@ -94,7 +94,7 @@ export default {
       'Host reconcilers turn desired and observed state into actions.',
     ),
     layer('guest', ['base', 'model'], 'guest writes the flake of a VM from what the model says of it.'),
-    layer('runner', ['base', 'model', 'guest'], 'runner writes the runner and the seed of a VM with its own system.'),
+    layer('runner', ['base', 'model', 'guest'], 'runner writes the runner and the seed of an image-based VM.'),
     rule('agent-imports-core', 'The daemon stands on core and serve alone.', code('^packages/agent/'), {
       path: '^packages/(cli|sim)/|^tests/|^scripts/',
     }),

@@ -1,4 +1,4 @@
-# What a host needs for VMs that boot their own system: a part of the NixOS module.
+# What a host needs for image-based VMs: a part of the NixOS module.
 {
   config,
   lib,
@@ -31,7 +31,7 @@ in
       type = lib.types.package;
       default = pkgs.qemu_kvm;
       defaultText = lib.literalExpression "pkgs.qemu_kvm";
-      description = "The QEMU of VMs that boot their own system. A VM gets a new one at its next start.";
+      description = "The QEMU of image-based VMs. A VM gets a new one at its next start.";
     };
     uefiFirmware = lib.mkOption {
       type = lib.types.path;

@@ -106,7 +106,7 @@ let
       # n3xd uses systemd-notify. It can speak for n3xd only with CAP_SYS_ADMIN. Otherwise systemd must listen to all
       # processes of the unit, which is safe without VMs.
       NotifyAccess = if separateUnits then "all" else "main";
-      # Restarts n3xd when it hangs. Its VMs keep running, unless their dead-man's switch has frozen them before.
+      # Restarts n3xd when it hangs. Its VMs keep running, unless their fencing watchdog has frozen them before.
       WatchdogSec = 180;
       WatchdogSignal = "SIGKILL";
       ExecStart = "${n3x}/bin/n3xd --config ${configFile}";
@@ -130,7 +130,7 @@ let
       LimitNOFILE = 1048576;
       LimitMEMLOCK = "infinity";
 
-      # The dead-man's switch is in this directory and works while n3xd is down.
+      # The fencing watchdog is in this directory and works while n3xd is down.
       RuntimeDirectory = "n3x";
       RuntimeDirectoryPreserve = true;
     }

@@ -70,7 +70,7 @@ have restic || need 'restic' restic
 have ssh-keygen || need 'OpenSSH' openssh-client
 # The guest's ssh server. Its directory is not on every PATH.
 have "${N3X_GUEST_DROPBEAR:-dropbear}" || [ -x /usr/sbin/dropbear ] || need 'dropbear' dropbear-bin
-# VMs with their own system.
+# Image-based VMs.
 have socat || need 'socat' socat
 have swtpm || need 'swtpm' swtpm
 ! have apt-get || [ -d /usr/share/OVMF ] || need 'OVMF' ovmf

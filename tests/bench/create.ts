@@ -35,7 +35,7 @@ export async function create(host: Host, name: string, flags: readonly string[])
   return (await startedAtMs(pid)) - before;
 }
 
-/** VMs from flags that differ in name, memory and ports. The first one builds the template. */
+/** Generated VMs that differ in name, memory and ports. The first one builds the template. */
 async function benchFromFlags(host: Host): Promise<Figure> {
   const times: number[] = [];
   for (let i = 0; i <= ROUNDS; i++) {

@@ -32,7 +32,7 @@ import { benchIdle } from './idle.ts';
 import { benchImages } from './images.ts';
 import { benchLargeBackup } from './large-backup.ts';
 import { benchList } from './list.ts';
-import { benchLiveMoves } from './live-moves.ts';
+import { benchLiveMigrations } from './live-migrations.ts';
 import { foreignLoad, machineText, processes, restingLoad } from './machine.ts';
 import { benchMemory } from './memory.ts';
 import { benchMetrics } from './metrics.ts';
@@ -92,7 +92,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   history: benchHistory,
   recorder: benchRecorder,
   images: benchImages,
-  live: benchLiveMoves,
+  live: benchLiveMigrations,
   idle: benchIdle,
   list: onCluster(benchList),
   metrics: benchMetrics,

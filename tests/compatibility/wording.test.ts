@@ -10,7 +10,7 @@ import { playDevices } from '@n3x/core/machine/device/test-cluster';
 import { playDivergence } from '@n3x/core/machine/host/test-divergence';
 import { playImages } from '@n3x/core/machine/image/test-cluster';
 import { arbitraryMirrorHistory } from '@n3x/core/machine/mirror/test-arbitrary';
-import { playLiveMove } from '@n3x/core/machine/move/test-live';
+import { playLiveMigration } from '@n3x/core/machine/move/test-live';
 import { playNetboot } from '@n3x/core/machine/netboot/test-cluster';
 import { playLan } from '@n3x/core/machine/network/test-lan';
 import { decodeProposal } from '@n3x/core/machine/proposal-codec';
@@ -119,7 +119,7 @@ t.test('so do the commands that need a prepared cluster', async (t) => {
     follow(twin, state, proposal, this.last.changes);
     return result;
   };
-  for (const play of [playChannels, playDevices, playDivergence, playImages, playLan, playLiveMove, playNetboot])
+  for (const play of [playChannels, playDevices, playDivergence, playImages, playLan, playLiveMigration, playNetboot])
     play();
   for (const histories of [arbitraryBackupHistory, arbitraryDataHistory, arbitraryMirrorHistory]) {
     for (const play of fc.sample<() => unknown>(histories, 4)) play();

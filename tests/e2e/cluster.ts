@@ -356,7 +356,7 @@ export class Cluster {
 
   /**
    * Waits until the scheduler may choose every host. On a busy machine a host may be unreachable for a moment, or have
-   * to repeat the test of its dead-man's switch.
+   * to repeat the test of its fencing watchdog.
    */
   takesVms(): Promise<void> {
     return this.#everyHost('takes VMs', 120_000, ({ facts }) => facts?.fence?.works === true);

@@ -58,7 +58,7 @@ async function note(line: string): Promise<string> {
   }
 }
 
-/** Kills n3xd, its guests and its dead-man's switch, as a power cut would. */
+/** Kills n3xd, its guests and its fencing watchdog, as a power cut would. */
 async function powerOff(host: Host): Promise<void> {
   const pids = processesIn(host.directory);
   for (const pid of (await readdir('/proc')).map(Number).filter(Number.isInteger)) {
@@ -128,7 +128,7 @@ pools = [{ name = "default", path = "${disk.path}", reserve = "1M" }]`);
     new RegExp(`Replaced ${old}: +data of db, written after .*, is kept on n1\n +to read it:`),
   );
 
-  // n1 takes the VM only after it has tried its dead-man's switch again.
+  // n1 takes the VM only after it has tried its fencing watchdog again.
   await until('db may move to n1', PATIENCE_MS, () => ctl('vm migrate db --to n1'));
   await vmWhen('db runs on n1', ({ hostName, phase }) => hostName === 'n1' && phase === 'running');
   const sent = (await sentMib(sender)) - sentBefore;

@@ -24,7 +24,7 @@ function create(name: string, ...flags: string[]): Promise<unknown> {
   return n1.json(['vm', 'create', name, '--memory', '96M', '--ready', 'process', ...flags]);
 }
 
-await t.test('a host is fit for leased VMs once its dead-man’s switch was tried', async (t) => {
+await t.test('a host is fit for leased VMs once its fencing watchdog was tried', async (t) => {
   await until('all switches work', 60_000, async () => {
     const items = await n1.hosts();
     return items.every(({ facts }) => facts?.fence?.works === true);

@@ -1,4 +1,4 @@
-/** The dead-man's switch with real daemons and a real guest: a fenced VM is frozen with its host's lease, and goes on or leaves nothing behind. */
+/** The fencing watchdog with real daemons and a real guest: a fenced VM is frozen with its host's lease, and goes on or leaves nothing behind. */
 import { globSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -30,9 +30,9 @@ async function running(asked: Host, not?: string): Promise<{ host: Host; pid: nu
   });
 }
 
-await t.test('every host has tried its switch', async (t) => {
+await t.test('every host has tried its watchdog', async (t) => {
   for (const { name } of hosts) {
-    await until(`${name} has tried its switch`, 60_000, async () => {
+    await until(`${name} has tried its watchdog`, 60_000, async () => {
       const { facts } =
         (await hosts[0]?.json<{ facts?: { fence?: { works: boolean } } }>(['host', 'show', name])) ?? {};
       return facts?.fence?.works === true;

@@ -6,7 +6,7 @@ import { Member } from '@n3x/agent/daemon/member';
 import t from 'tap';
 import { Cluster, until } from './cluster.ts';
 
-t.test('the test of the dead-man’s switch ends during the start of the member', async (t) => {
+t.test('the test of the fencing watchdog ends during the start of the member', async (t) => {
   const cluster = await Cluster.create(1);
   const loaded = await loadConfig(cluster.host(0).config);
   const tried = Promise.withResolvers<void>();

@@ -45,7 +45,7 @@ function directoryOf(pid: string): string {
   }
 }
 
-/** Whether a process exists and is stopped, as the dead-man's switch leaves a VM. */
+/** Whether a process exists and is stopped, as the fencing watchdog leaves a VM. */
 export async function isFrozen(pid: number): Promise<boolean> {
   return /\) T /.test(await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => ''));
 }

@@ -22,7 +22,7 @@ export const WEB_GUEST = `n3x.nixosModules.guest-web n3x.nixosModules.guest-secr
   ${VOLUME} ${SITE} security.acme.acceptTerms = true;
 }`;
 
-/** The VM `proxy` from flags, with the module, these settings, the secret `dns`, and a volume at `mountPoint`. */
+/** The generated VM `proxy`, with the module, these settings, the secret `dns`, and a volume at `mountPoint`. */
 export function proxyGuest(settings: string, mountPoint = '/var/lib/acme'): FlakeInput {
   const texts = [read(MODULE), `{ security.acme.acceptTerms = true; ${settings} }`];
   const modules = texts.map((text) => ({ kind: 'text' as const, name: 'web', text }));

@@ -111,7 +111,7 @@ await t.test('it gets another key while it runs', async (t) => {
   t.same(await ask('db', 'key'), { ...db, rows: 'boot key' });
 });
 
-await t.test('after twenty snapshots and a live move, it has its data and the time of its host', async (t) => {
+await t.test('after twenty snapshots and a live migration, it has its data and the time of its host', async (t) => {
   for (let count = 0; count < 20; count += 1) await ctl(`vm snapshot db round-${count}`);
   await ctl('vm migrate db --live --to n1 --wait');
   t.equal((await vmOf('db')).hostName, 'n1');

@@ -1,4 +1,4 @@
-/** Guests that boot their own system, in microvm.nix's units. `N3X_REBOOTS` says how often the installed one reboots. */
+/** Image-based guests, in microvm.nix's units. `N3X_REBOOTS` says how often the installed one reboots. */
 import type { VmView } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { until } from '../e2e/until.ts';

@@ -159,7 +159,7 @@ export class Lab {
   }
 }
 
-/** Whether the dead-man's switch of a host has frozen the VM in whose directory a process runs. */
+/** Whether the fencing watchdog of a host has frozen the VM in whose directory a process runs. */
 async function isFrozenBySwitch(host: Host, pid: number): Promise<boolean> {
   const vm = basename(await readlink(`/proc/${pid}/cwd`).catch(() => ''));
   const run = dirname(host.socket);

@@ -17,7 +17,7 @@ export interface Seen {
    * Start of the process in clock ticks since the machine's boot. Distinguishes it from a later one with the same pid.
    */
   readonly startTicks: string;
-  /** Set if it was started paused, to receive a live move. */
+  /** Set if it was started paused, to receive a live migration. */
   readonly isReceiver?: true;
 }
 

@@ -46,7 +46,7 @@ let longestGapMs = 0;
 let gapsOver50 = 0;
 
 /** Whether the later of two processes was started as a paused receiver. `tests/hosts/live` asks both which one executes. */
-function isLiveMove(of: readonly Seen[]): boolean {
+function isLiveMigration(of: readonly Seen[]): boolean {
   const [, later, third] = of.toSorted((a, b) => Number(a.startTicks) - Number(b.startTicks));
   return later?.isReceiver === true && third === undefined;
 }
@@ -70,7 +70,7 @@ function look(): void {
   there = now;
   const twice = new Set<string>();
   for (const [vm, of] of byVm) {
-    if (of.length < 2 || isLiveMove(of)) continue;
+    if (of.length < 2 || isLiveMigration(of)) continue;
     twice.add(vm);
     if (!doubled.has(vm)) tell({ type: 'twice', atMs, vm, processes: of });
   }

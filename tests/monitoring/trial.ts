@@ -101,7 +101,7 @@ async function breakThings(cluster: Cluster): Promise<ChildProcess> {
   const slowing = await delaySyncs(n4, 150);
   say('db crashes four times');
   await crashGuest(n1);
-  say("the directory of n1's dead-man's switch becomes read-only");
+  say("the directory of n1's fencing watchdog becomes read-only");
   for (const name of (await readdir(n1.directory)).filter((one) => one.startsWith('fence-'))) {
     execFileSync('mount', ['--bind', '-o', 'ro', join(n1.directory, name), join(n1.directory, name)]);
   }

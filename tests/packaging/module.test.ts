@@ -14,7 +14,7 @@ function unit(options: string): string {
   return files['n3xd.service'] ?? '';
 }
 
-t.test('the unit keeps what VMs and their dead-man’s switch live from', async (t) => {
+t.test('the unit keeps what VMs and their fencing watchdog live from', async (t) => {
   const text = unit('n3x = "/opt/n3x";');
   for (const line of [
     'Type=notify',

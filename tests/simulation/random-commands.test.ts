@@ -8,7 +8,7 @@ import { playDevices } from '@n3x/core/machine/device/test-cluster';
 import { playDivergence } from '@n3x/core/machine/host/test-divergence';
 import { playImages } from '@n3x/core/machine/image/test-cluster';
 import { arbitraryMirrorHistory } from '@n3x/core/machine/mirror/test-arbitrary';
-import { playLiveMove } from '@n3x/core/machine/move/test-live';
+import { playLiveMigration } from '@n3x/core/machine/move/test-live';
 import { playNetboot } from '@n3x/core/machine/netboot/test-cluster';
 import { playLan } from '@n3x/core/machine/network/test-lan';
 import { SampleCluster } from '@n3x/core/machine/sample';
@@ -82,7 +82,7 @@ t.test('the random commands have every kind of effect', (t) => {
   for (const play of histories) {
     for (const type of play().effects) effects.add(type);
   }
-  for (const type of [...playChannels(), ...playDevices(), ...playImages(), ...playLiveMove()]) effects.add(type);
+  for (const type of [...playChannels(), ...playDevices(), ...playImages(), ...playLiveMigration()]) effects.add(type);
   for (const type of [...playNetboot(), ...playDivergence(), ...playFollows()]) effects.add(type);
   const refusal = { work: 'set/web', code: 'N3X_REFUSED', message: 'no' };
   const noted = new SampleCluster().apply({ type: 'hostRefusal', hostId: 1, refusal });

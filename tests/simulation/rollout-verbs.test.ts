@@ -24,7 +24,7 @@ const REAL_MS = 5;
 const PATIENCE_MS = 10_000;
 /** The answer while the daemon of a host restarts. */
 const RESTARTS = new N3xError('N3X_UNREACHABLE', 'this n3xd restarts');
-/** Most configurations to try. */
+/** Maximum number of configurations to try. */
 const FLAKES = 12;
 
 /** The API's view of one simulated host. */

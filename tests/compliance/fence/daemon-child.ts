@@ -1,4 +1,4 @@
-/** Replaces n3xd: a process with a dead-man's switch that arms it and starts VMs on command. */
+/** Replaces n3xd: a process with a fencing watchdog that arms it and starts VMs on command. */
 
 import { mkdir, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -7,7 +7,7 @@ import { exists } from '@n3x/agent/base/files';
 import { readProcess } from '@n3x/agent/base/process-identity';
 import { pause } from '@n3x/agent/base/waiting';
 import { FenceDirectory, type ListedProcess } from '@n3x/agent/drivers/fence/fence-directory';
-import { FormerSwitches } from '@n3x/agent/drivers/fence/former-switches';
+import { FormerWatchdogs } from '@n3x/agent/drivers/fence/former-watchdogs';
 import { HostFence } from '@n3x/agent/drivers/fence/host-fence';
 import { WatchdogProcess } from '@n3x/agent/drivers/fence/watchdog-process';
 import { WatchdogUnit } from '@n3x/agent/drivers/fence/watchdog-unit';
@@ -43,7 +43,7 @@ const fence = new HostFence({
 const log = (level: string, event: string, fields?: object) => {
   if (level === 'warn') console.error(event, fields);
 };
-await new FormerSwitches(make, { log }).endOthers(directory);
+await new FormerWatchdogs(make, { log }).endOthers(directory);
 
 const frozen = new FrozenVms(() => directory);
 const runOf = (name: string) => `${basename(base)}.${name}.`;

@@ -1,4 +1,4 @@
-/** The records of a real dead-man's switch about the VMs that it has ended. */
+/** The records of a real fencing watchdog about the VMs that it has ended. */
 import { join } from 'node:path';
 import { signalGroup } from '@n3x/agent/base/exec';
 import { readProcess } from '@n3x/agent/base/process-identity';

@@ -1,4 +1,4 @@
-/** What a real switch does with VMs that are listed for freezing, and who can thaw them. */
+/** What a real watchdog does with VMs that are listed for freezing, and who can thaw them. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdir, rm } from 'node:fs/promises';
@@ -64,7 +64,7 @@ export function frozenProcesses(name: string, make: () => Promise<RealHost>): vo
     t.same([await host.isFrozen('a'), await host.isFrozen('a-helper')], [false, false]);
   });
 
-  test('a VM is still thawed after the directory of the switch was removed', async (t, host) => {
+  test('a VM is still thawed after the directory of the watchdog was removed', async (t, host) => {
     await freeze(host);
     await host.until(async () => (await readdir(join(host.base, 'vms', 'a'))).includes('switch-froze'));
     await host.arm(host.now() + LATER_MS);

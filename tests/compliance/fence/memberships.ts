@@ -1,11 +1,11 @@
-/** The dead-man's switch of a host that moves from one cluster to another. */
+/** The fencing watchdog of a host that moves from one cluster to another. */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { signalGroup } from '@n3x/agent/base/exec';
 import t from 'tap';
 import type { RealHost } from './real-host.ts';
 
-/** Long enough for another daemon to start and arm its switch. */
+/** Long enough for another daemon to start and arm its watchdog. */
 const SOON_MS = 10_000;
 /** Duration of each lease renewal. */
 const LEASE_MS = 60_000;
@@ -16,7 +16,7 @@ const SECOND = 'bbbbbbbbbbbbbbbb';
 /** Runs the tests on hosts from `make`. */
 export function memberships(name: string, make: () => Promise<RealHost>): void {
   const cases = [
-    // From a build that did not name the switches of memberships.
+    // From a build that did not name the watchdogs of memberships.
     { first: undefined, isCounted: true, what: 'unnamed' },
     { first: FIRST, isCounted: false, what: 'named, without a running watchdog' },
   ];

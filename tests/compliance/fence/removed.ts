@@ -1,4 +1,4 @@
-/** A real dead-man's switch when someone removes its files. */
+/** A real fencing watchdog when someone removes its files. */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';

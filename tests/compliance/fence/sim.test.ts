@@ -1,4 +1,4 @@
-/** The switch of a simulated host. */
+/** The watchdog of a simulated host. */
 import { SeededRandom } from '@n3x/core/base/random';
 import type { FenceOutcome, FencePort } from '@n3x/core/ports/fence';
 import { HostClock } from '@n3x/sim/world/clock';

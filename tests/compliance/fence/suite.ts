@@ -1,15 +1,15 @@
 /**
- * Requirements for every dead-man's switch, real or virtual. A world lets time pass, and the suite waits for
+ * Requirements for every fencing watchdog, real or virtual. A world lets time pass, and the suite waits for
  * conditions, so that it works with real and virtual time.
  */
 import type { FenceOutcome } from '@n3x/core/ports/fence';
 import t, { type Test } from 'tap';
 
-/** A host with a daemon, its dead-man's switch, and VMs. */
+/** A host with a daemon, its fencing watchdog, and VMs. */
 export interface FenceHost {
   /** The clock of deadlines, in ms. */
   now(): number;
-  /** Lets the daemon arm its dead-man's switch. Resolves with the answer. */
+  /** Lets the daemon arm its fencing watchdog. Resolves with the answer. */
   arm(deadlineMs: number): Promise<FenceOutcome>;
   /** Starts a VM; `fenced` as in `DriverVm`. */
   startVm(name: string, fenced: boolean): Promise<void>;

@@ -1,4 +1,4 @@
-/** The trial of the switch, by which a host gets fenced VMs or none. */
+/** The trial of the watchdog, by which a host gets fenced VMs or none. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,7 +20,7 @@ async function setUp(t: Test): Promise<{ base: string; directory: FenceDirectory
   return { base, directory: await FenceDirectory.open(join(base, 'run'), join(base, 'vms'), join(base, 'units')) };
 }
 
-t.test('a switch that begins to count before systemd-run has answered works', async (t) => {
+t.test('a watchdog that begins to count before systemd-run has answered works', async (t) => {
   const { base, directory } = await setUp(t);
   await writeFile(join(base, 'slow'), '');
   t.match(await tryFence(directory, (where) => new WatchdogUnit(where)), { works: true });

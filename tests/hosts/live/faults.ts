@@ -1,4 +1,4 @@
-/** Faults in a live move of the guest `db`. QEMU's own control sockets say when to strike, and who executes. */
+/** Faults in a live migration of the guest `db`. QEMU's own control sockets say when to strike, and who executes. */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';

@@ -1,4 +1,4 @@
-/** Live moves with the real QEMU under a real systemd. `tests/nightly/live-moves.test.ts` has many more. */
+/** Live migrations with the real QEMU under a real systemd. `tests/nightly/live-migrations.test.ts` has many more. */
 import { UNITS_MARK } from '@n3x/core/model/console-signs';
 import t from 'tap';
 import { until } from '../../e2e/until.ts';

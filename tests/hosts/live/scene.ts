@@ -41,7 +41,7 @@ export async function startScene(t: Test, nixos = false, release?: Release) {
   const ctl = (line: string) => first.must(['n3xctl', ...words(line)], { timeoutMs: PATIENCE_MS });
   const tries = (line: string) => first.ctl(words(line), { timeoutMs: PATIENCE_MS });
   const vm = (name: string) => first.ask<VmView>(`/v1/vms/${name}`);
-  /** Waits until a VM could begin a live move. */
+  /** Waits until a VM could begin a live migration. */
   const settled = (name: string) =>
     until(`${name} can move`, PATIENCE_MS, async () => {
       const now = await vm(name);

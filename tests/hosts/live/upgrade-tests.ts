@@ -7,7 +7,7 @@ import type { Login } from './login.ts';
 import { PATIENCE_MS, startScene } from './scene.ts';
 
 const BOOT_ID = 'cat /proc/sys/kernel/random/boot_id';
-/** PCI and ACPI devices, virtio devices with their features, and MACs. The guest from flags does not scan PCI. */
+/** PCI and ACPI devices, virtio devices with their features, and MACs. The generated guest does not scan PCI. */
 const HARDWARE = `cd /sys; echo $(grep -s . bus/pci/devices/*/modalias bus/acpi/devices/*/hid bus/virtio/devices/*/device \
   bus/virtio/devices/*/features class/net/eth*/address)`;
 const VIRTIO_DISK = /\/device:0x0002\b/;

@@ -18,7 +18,7 @@ interface Generated {
   readonly folders: readonly string[];
 }
 
-/** Evaluates a VM from flags with these settings, and writes its files below `root`. Changes none of their text. */
+/** Evaluates a generated VM with these settings, and writes its files below `root`. Changes none of their text. */
 export async function generate(setup: Setup, settings: string, root: string): Promise<void> {
   const { value } = await evaluate(setup, EXPRESSION, writeFlake(proxyGuest(settings)).files);
   const { units, folders } = value as Generated;

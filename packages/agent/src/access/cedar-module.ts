@@ -24,7 +24,7 @@ const VALIDATE = `
   const validation = cedar.validate({ schema, policies: { staticPolicies: text } });
   parentPort.postMessage({ validation, parts: cedar.policySetTextToParts(text) });`;
 
-/** Most texts that are being validated or wait for it. */
+/** Maximum number of texts that are being validated or wait for it. */
 export const VALIDATIONS_MAX = 16;
 /** Time in ms after which a thread is ended. */
 const LIMIT_MS = 10_000;

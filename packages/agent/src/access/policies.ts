@@ -19,7 +19,7 @@ export interface Origin {
 const PARSED = 'n3x';
 /** Time in ms between two attempts to load policies that have failed. */
 const RETRY_MS = 5_000;
-/** Most decisions that are remembered. */
+/** Maximum number of decisions that are remembered. */
 const KNOWN_MAX = 4096;
 
 type Question = Pick<StatefulAuthorizationCall, 'principal' | 'action' | 'resource' | 'context' | 'entities'>;

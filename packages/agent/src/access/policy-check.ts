@@ -4,7 +4,7 @@ import { cedarSchema } from '@n3x/core/access/cedar-text';
 import { N3xError } from '@n3x/core/base/errors';
 import { validateApart } from './cedar-module.ts';
 
-/** Most open brackets, and most operators of one statement. Cedar's stack overflows at some 150 levels. */
+/** Maximum number of open brackets, and of operators of one statement. Cedar's stack overflows at some 150 levels. */
 const DEPTH_MAX = 16;
 const OPERATORS_MAX = 64;
 

@@ -16,7 +16,7 @@ import { errorAnswer, UnusableRequest } from './calls/problems.ts';
 import { errorFor } from './calls/unknown-object.ts';
 import { type Endpoint, endpoints, type RouterContext, unknownRoute } from './router.ts';
 
-/** Most characters of a name in a path. */
+/** Maximum length of a name in a path. */
 const PARAMETER_LENGTH_MAX = 1024;
 
 /** One request on its way. */

@@ -3,7 +3,7 @@ import { describeError } from '@n3x/core/base/errors';
 import type { AuditedChange, AuditLine } from '@n3x/core/model/audit';
 import type { JournalPort } from '@n3x/core/ports/journal';
 
-/** Most lines of one series that wait in memory. */
+/** Maximum number of lines of one series that wait in memory. */
 export const WAITING_MAX = 20_000;
 /** Time in ms for which a line waits for others, and for which a failed write waits for the next attempt. */
 const LINGER_MS = 200;

@@ -12,7 +12,7 @@ import { Batches, lineText, timeText, WAITING_MAX } from './batches.ts';
 import type { Row, Series } from './series.ts';
 import type { StoredPosition } from './stored-position.ts';
 
-/** Most lines that wait to be published, and for how long. */
+/** Maximum number of lines that wait to be published, and for how long. */
 const UNPUBLISHED = { lines: 64, ms: 50 };
 
 /** The entries after `after`, up to `to`, did not pass this recorder. */

@@ -17,7 +17,7 @@ import { unlessCode } from '../base/files.ts';
 export const DAY_MS = 86_400_000;
 /** The head is overwritten in place. One sector is written whole, and needs no new space. */
 const HEAD_BYTES = 512;
-/** Most bytes that are read from a file. n3xd never writes one of this size. */
+/** Maximum number of bytes that are read from a file. n3xd never writes one of this size. */
 const FILE_BYTES_MAX = 32 * 1_048_576;
 const SEGMENT = /^(\d{8})-(\d{4}-\d\d-\d\d)(?:-([0-9a-f]+))?$/;
 const WRITING = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW;

@@ -9,9 +9,9 @@ import { type Manifest, manifestSchema } from '@n3x/core/model/backup-job';
 import { z } from 'zod';
 import { type Image, type Index, indexSchema, piecesOf, placeOf, sha256, WINDOW } from './pieces.ts';
 
-/** Most bytes of `whole.json` without its list of pieces. */
+/** Maximum size in bytes of `whole.json` without its list of pieces. */
 const INDEX_REST_BYTES = 65_536;
-/** Most bytes of that list. */
+/** Maximum size in bytes of that list. */
 const LIST_BYTES_MAX = 256 * 1_048_576;
 /** The text before that list. */
 const LIST_START = '"pieces":{';

@@ -18,7 +18,7 @@ export const STEP_TAG = 'n3x-step';
 /** The tag of a cluster's state. */
 export const STATE_TAG = 'n3x-state';
 
-/** Most further runs for one list, and most ids in each of them. */
+/** Maximum number of further runs for one list, and of ids in each of them. */
 const REREADS_MAX = 4;
 const IDS_MAX = 10_000;
 

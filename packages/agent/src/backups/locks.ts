@@ -8,7 +8,7 @@
 import { z } from 'zod';
 import type { OwnRun, OwnRuns } from './own-runs.ts';
 
-/** Most locks whose content one poll reads. */
+/** Maximum number of locks whose content one poll reads. */
 const READS_MAX = 32;
 
 /** The content of a lock. */

@@ -11,7 +11,7 @@ import { mkdir } from '../base/disk.ts';
 import { readJsonFile } from '../base/files.ts';
 import { readBootId, readProcess } from '../base/process-identity.ts';
 
-/** Most runs that are kept. The lock of a forgotten run counts as another's. */
+/** Maximum number of runs that are kept. The lock of a forgotten run counts as another's. */
 const RUNS_MAX = 256;
 /** The file covers a running restic this many ms ahead. */
 const AHEAD_MS = 60_000;

@@ -10,7 +10,7 @@ import { ResticError } from './restic-error.ts';
 
 /** Time limit in ms of one request. */
 const REQUEST_MS = 60_000;
-/** Most bytes of an answer that are kept. */
+/** Maximum size in bytes of an answer that are kept. */
 const ANSWER_BYTES = 4096;
 /** No file has this name, because names are the SHA-256 of the content. */
 const NO_SNAPSHOT = `snapshots/${'0'.repeat(64)}`;

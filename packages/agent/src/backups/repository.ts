@@ -8,7 +8,7 @@ import type { Restic } from './restic.ts';
 import { hasProblem, ResticError } from './restic-error.ts';
 import { packsShareIn } from './restic-words.ts';
 
-/** Most snapshots in one command line. */
+/** Maximum number of snapshots in one command line. */
 const FORGET_MAX = 500;
 /** The packs in one slice of a check, which are about 4 GiB. Each slice checks the structure again, so they are not fewer. */
 const SLICE_PACKS = 256;

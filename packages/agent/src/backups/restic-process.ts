@@ -15,11 +15,11 @@ const RUN_MS = 21 * 86_400_000;
 /** In ms: the time that an interrupted restic gets to remove its lock, and the time after which nobody waits for it. */
 const UNLOCK_MS = 3_000;
 const ABANDON_MS = 30_000;
-/** Most ms between two polls of the process. */
+/** Maximum time in ms between two polls of the process. */
 const POLL_MS = 10_000;
 /** n3x gives up when one request has failed this often. restic itself tries for up to 15 minutes. */
 const TRIES_MAX = 3;
-/** Most bytes of output, most characters of a line that are read, and most failing requests that are counted. */
+/** Limits: bytes of output, characters that are read of a line, and failing requests that are counted. */
 const OUTPUT_BYTES_MAX = 256 * 1_048_576;
 const LINE_MAX = 8192;
 const REQUESTS_MAX = 10_000;

@@ -1,4 +1,4 @@
-/** The clock of leases and of the dead-man's switch. */
+/** The clock of leases and of the fencing watchdog. */
 
 import { uptime } from 'node:os';
 import { readFile } from './disk.ts';

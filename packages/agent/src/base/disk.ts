@@ -1,6 +1,6 @@
 /**
  * The functions of `node:fs/promises`, with a limit for each disk. Node runs them in a few threads, which Raft's log and
- * the dead-man's switch need too. A call into a dead disk or file server keeps its thread, so without the limit one
+ * the fencing watchdog need too. A call into a dead disk or file server keeps its thread, so without the limit one
  * hanging pool would cost the host its lease.
  */
 

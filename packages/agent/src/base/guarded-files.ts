@@ -27,7 +27,7 @@ import type { Owner } from './owner.ts';
 /** The bit of a directory in which users can remove and rename only their own entries: inode(7). */
 export const STICKY = 0o1000;
 const OTHERS_WRITE = 0o022;
-/** Most bytes of a text that another user may have written. */
+/** Maximum size in bytes of a text that another user may have written. */
 const TEXT_BYTES_MAX = 1_048_576;
 
 /** Whether a file belongs to root or to n3xd's user. */

@@ -10,7 +10,7 @@ import { pause } from './waiting.ts';
 /** Size in bytes above which a console log is truncated. One older file of about this size is kept. */
 export const CONSOLE_LOG_LIMIT = 4 * 1_048_576;
 
-/** Most bytes that a rotation copies. A sparse file can have any size. */
+/** Maximum number of bytes that a rotation copies. A sparse file can have any size. */
 const COPY_BYTES_MAX = 4 * CONSOLE_LOG_LIMIT;
 
 /** Undefined when it is missing. Rejects with `FileRefused` for a link of either kind, a FIFO and the like. */

@@ -142,7 +142,7 @@ export interface AgentConfig {
     readonly extraConfig: string;
     readonly buildTimeoutSeconds: number;
     readonly maxBuilds: number;
-    /** Most disk space for the runners of other hosts' VMs. */
+    /** Maximum disk space for the runners of other hosts' VMs. */
     readonly standbySpaceMib: number;
   };
   readonly raft: {

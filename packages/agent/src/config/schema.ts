@@ -121,7 +121,7 @@ const collectorUrl = z
 /** n3x relies on these features, so nobody may claim them. */
 const DETECTED = ['kvm', 'microvm', 'nix', 'nixos', 'systemd', 'networks', 'bridge-helper', 'netboot', EMULATES];
 
-/** Most groups of FleetLock clients. */
+/** Maximum number of groups of FleetLock clients. */
 const GROUPS_MAX = 64;
 
 /** The configuration file. */

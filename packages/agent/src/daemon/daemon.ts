@@ -203,7 +203,7 @@ export class Daemon {
     return this.#driver;
   }
 
-  /** Directory of the current membership's dead-man's switch. */
+  /** Directory of the current membership's fencing watchdog. */
   get fenceDirectory(): FenceDirectory {
     return this.#fencing.directory;
   }
@@ -386,7 +386,7 @@ export class Daemon {
     await this.tracing.close();
   }
 
-  /** Tells the cluster what the probes find, and whether the dead-man's switch works. VMs that need it wait for that. */
+  /** Tells the cluster what the probes find, and whether the fencing watchdog works. VMs that need it wait for that. */
   #testHost(): void {
     this.#probes.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
     this.#driver.kept.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
@@ -451,7 +451,7 @@ export class Daemon {
       this.#info(),
     );
     this.#data.releaseStored();
-    // News that came during the start had no receiver, for example the result of the test of the dead-man's switch.
+    // News that came during the start had no receiver, for example the result of the test of the fencing watchdog.
     this.#member.tell(this.#info());
     this.#driver.observeAgain();
     this.#volumes.observeAgain();
@@ -482,7 +482,7 @@ export class Daemon {
   }
 
   async #endMembership(member: Member): Promise<void> {
-    // Take all VMs off the dead-man's switch: without a cluster, no new lease would ever thaw them.
+    // Take all VMs off the fencing watchdog: without a cluster, no new lease would ever thaw them.
     this.#driver.watch([]);
     await this.#fencing.turnTo(await openFenceDirectory(this.config, false));
     this.#loaded = underName(this.#loaded, undefined);

@@ -18,7 +18,7 @@ const until = async (condition: () => Promise<boolean>) => {
   while (!(await condition())) await new Promise((resolve) => setTimeout(resolve, 20));
 };
 
-t.test('a new membership uses its own dead-man’s switch, and the previous one fires', async (t) => {
+t.test('a new membership uses its own fencing watchdog, and the previous one fires', async (t) => {
   const base = await mkdtemp(join(tmpdir(), 'n3x-fencing-'));
   const open = (name: string) => FenceDirectory.open(join(base, 'run'), join(base, 'vms'), join(base, 'units'), name);
   const answers: ((outcome: FenceOutcome) => void)[] = [];
@@ -66,7 +66,7 @@ t.test('a new membership uses its own dead-man’s switch, and the previous one 
   await rm(base, { recursive: true });
 });
 
-t.test('looking for former switches does not disturb the removal of one', async (t) => {
+t.test('looking for former watchdogs does not disturb the removal of one', async (t) => {
   const base = await mkdtemp(join(tmpdir(), 'n3x-fencing-'));
   t.teardown(() => rm(base, { recursive: true }));
   const open = (name: string) => FenceDirectory.open(join(base, 'run'), join(base, 'vms'), join(base, 'units'), name);
@@ -74,7 +74,7 @@ t.test('looking for former switches does not disturb the removal of one', async 
   const journal = { log: (_: string, event: string) => void said.push(event), fatal: () => t.fail('not fatal') };
   const fencing = new Fencing(await open('current'), 'direct', journal, () => undefined);
   try {
-    // A name may come back after its switch was removed.
+    // A name may come back after its watchdog was removed.
     for (const name of ['a', 'b', 'a']) {
       said.length = 0;
       await open(name);

@@ -1,5 +1,5 @@
 /**
- * The daemon's use of the dead-man's switch: creating and testing it, and at the end keeping or removing it. Each
+ * The daemon's use of the fencing watchdog: creating and testing it, and at the end keeping or removing it. Each
  * membership has its own, because the lease of one cluster must not keep the VMs of another one alive.
  */
 
@@ -13,39 +13,39 @@ import { findMarkedProcess } from '../base/process-identity.ts';
 import { pause } from '../base/waiting.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { FENCE_VARIABLE, FenceDirectory } from '../drivers/fence/fence-directory.ts';
-import { FormerSwitches } from '../drivers/fence/former-switches.ts';
+import { FormerWatchdogs } from '../drivers/fence/former-watchdogs.ts';
 import { HostFence } from '../drivers/fence/host-fence.ts';
-import type { DeadMansSwitch } from '../drivers/fence/switch.ts';
 import { type FenceTrial, tryFence } from '../drivers/fence/trial.ts';
+import type { FencingWatchdog } from '../drivers/fence/watchdog.ts';
 import { WatchdogProcess } from '../drivers/fence/watchdog-process.ts';
 import { WatchdogUnit } from '../drivers/fence/watchdog-unit.ts';
 import type { SupervisorKind } from '../drivers/vm/supervise/supervisor.ts';
-import { readSwitchName } from '../store/switch-name.ts';
+import { readWatchdogName } from '../store/watchdog-name.ts';
 
 /** Pauses in ms before a failed test is repeated: the first one, and the longest. */
 const AGAIN: BackoffLimits = [2_000, 300_000];
 /** Time in ms in which late freezes count as one incident. The cluster may hear of it only after an outage. */
 const INCIDENT_MS = 3_600_000;
-/** Name of the dead-man's switch of a host that is not a member yet. */
+/** Name of the fencing watchdog of a host that is not a member yet. */
 const NO_MEMBERSHIP = 'none';
 
 /**
- * Opens the directory of the dead-man's switch for this daemon's membership. Rejects with the system's error when it
+ * Opens the directory of the fencing watchdog for this daemon's membership. Rejects with the system's error when it
  * cannot be created.
  */
 export async function openFenceDirectory(config: AgentConfig, isMember: boolean): Promise<FenceDirectory> {
-  const name = isMember ? await readSwitchName(config.dataDir) : NO_MEMBERSHIP;
+  const name = isMember ? await readWatchdogName(config.dataDir) : NO_MEMBERSHIP;
   // Next to the socket, in /run: no full or hanging disk affects it, and it disappears at a reboot.
   return await FenceDirectory.open(dirname(config.api.socket), config.microvm.stateDir, undefined, name);
 }
 
-/** The dead-man's switch of a daemon. */
+/** The fencing watchdog of a daemon. */
 export class Fencing {
   #directory: FenceDirectory;
-  readonly #make: (directory: FenceDirectory) => DeadMansSwitch;
+  readonly #make: (directory: FenceDirectory) => FencingWatchdog;
   readonly #journal: JournalPort;
   readonly #onArmed: (deadlineMs: number, outcome: FenceOutcome) => void;
-  readonly #former: FormerSwitches;
+  readonly #former: FormerWatchdogs;
   readonly #usesKernel: boolean;
   #fence: HostFence;
   #lateFreeze: HostFacts['lateFreeze'];
@@ -66,7 +66,7 @@ export class Fencing {
     this.#journal = journal;
     this.#make = (where) => (supervisor === 'systemd' ? new WatchdogUnit(where) : new WatchdogProcess(where));
     this.#onArmed = onArmed;
-    this.#former = new FormerSwitches(this.#make, journal);
+    this.#former = new FormerWatchdogs(this.#make, journal);
     this.#fence = this.#fenceOf(directory);
   }
 
@@ -113,14 +113,14 @@ export class Fencing {
     this.#onFacts = onFacts;
   }
 
-  /** Directory of the current membership's dead-man's switch. */
+  /** Directory of the current membership's fencing watchdog. */
   get directory(): FenceDirectory {
     return this.#directory;
   }
 
-  /** A new membership begins. The switch of the previous one keeps its deadline and fires then. */
+  /** A new membership begins. The watchdog of the previous one keeps its deadline and fires then. */
   async turnTo(directory: FenceDirectory): Promise<void> {
-    // A recovered cluster keeps the switch that its VMs run under.
+    // A recovered cluster keeps the watchdog that its VMs run under.
     if (directory.id === this.#directory.id) return;
     await this.#fence.close(true);
     this.#directory = directory;
@@ -128,12 +128,12 @@ export class Fencing {
     await this.endFormer();
   }
 
-  /** Makes sure that the switches of earlier memberships fire, and removes them afterwards. */
+  /** Makes sure that the watchdogs of earlier memberships fire, and removes them afterwards. */
   async endFormer(): Promise<void> {
     await this.#former.endOthers(this.#directory);
   }
 
-  /** Tests the switch, repeatedly until it works. `onTried` receives each result. */
+  /** Tests the watchdog, repeatedly until it works. `onTried` receives each result. */
   try(onTried: (trial: FenceTrial) => void): void {
     this.#trying = this.#tryUntilItWorks(onTried);
   }

@@ -76,7 +76,7 @@ export interface MemberComponents {
   readonly node: PeerNode;
   readonly driver: DriverPort & Pick<MicrovmDriver, 'serveStore' | 'transfers' | 'processes'>;
   readonly fence: FencePort;
-  /** The deadline that an earlier n3xd left in the dead-man's switch. Undefined when it does not exist. */
+  /** The deadline that an earlier n3xd left in the fencing watchdog. Undefined when it does not exist. */
   readonly fencedUntilMs: number | undefined;
   readonly volumes: VolumePort & Pick<VolumeDriver, 'store' | 'sweepAgain' | 'snapshots' | 'images' | 'observe'>;
   readonly snapshots: SnapshotPort;

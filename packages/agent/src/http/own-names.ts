@@ -4,7 +4,7 @@ import { hostname } from 'node:os';
 import type { RemoteConfig } from '../config/config.ts';
 import { isCertifiable, nameInUrl } from '../config/remote-keys.ts';
 
-/** Most URLs of an endpoint. */
+/** Maximum number of URLs of an endpoint. */
 const URLS_MAX = 16;
 
 /** The current state of a host, as far as the remote API depends on it. */

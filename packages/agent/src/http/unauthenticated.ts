@@ -1,7 +1,7 @@
 /** Connections that have not shown a valid key yet. */
 import { partyOf } from './client-address.ts';
 
-/** Most connections of unauthenticated clients, and the time in ms that each has from its first packet to a valid key. */
+/** Maximum number of connections of unauthenticated clients, and the time in ms that each has from its first packet to a valid key. */
 export const UNAUTHENTICATED_LIMITS = { connections: 64, timeMs: 10_000 };
 
 /**

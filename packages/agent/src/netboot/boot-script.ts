@@ -5,7 +5,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { storeHashOf } from '@n3x/core/model/boot-image';
 import type { Host } from '@n3x/core/model/host';
 
-/** Most boot servers on a kernel's command line, and most addresses of each. */
+/** Maximum number of boot servers on a kernel's command line, and of addresses of each. */
 const SERVERS_MAX = 3;
 const ADDRESSES_MAX = 2;
 

@@ -3,7 +3,7 @@
 import type { Discovered } from '@n3x/core/api/netboot-routes';
 import { INSTALLER_SILENCE_MS } from '@n3x/core/model/install';
 
-/** Most machines that nobody has accepted: in all, and behind one address. */
+/** Maximum number of machines that nobody has accepted: in all, and behind one address. */
 export const UNACCEPTED_MAX = 64;
 export const PER_ADDRESS_MAX = 8;
 

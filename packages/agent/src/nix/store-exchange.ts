@@ -22,7 +22,7 @@ import { callNix, type NixOptions, storeProgram } from './nix-calls.ts';
 const MESSAGE_BYTES = 4 * 1_048_576;
 /** Time limit in ms for a database query of Nix, and for the silence of a peer. */
 const POLL_MS = 30_000;
-/** Most paths on one command line. */
+/** Maximum number of paths on one command line. */
 const PATHS_PER_CALL = 2_000;
 /** Shared by all exports to standby hosts. They use the connections that also carry the log and the leases. */
 const STANDBY_PACE = new Pace(32);

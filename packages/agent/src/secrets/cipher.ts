@@ -5,7 +5,7 @@ import { recipientSchema, type Secret, type Wrap } from '@n3x/core/model/secret'
 
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
-/** Most keys that are read from one file. */
+/** Maximum number of keys that are read from one file. */
 const IDENTITIES_MAX = 16;
 
 /** A key of age. The identity is its private half. */

@@ -20,7 +20,7 @@ import { Slots } from '../base/slots.ts';
 import type { SnapshotImages } from '../drivers/storage/pools/snapshot-images.ts';
 
 const MIB = 1_048_576;
-/** Most bytes of one backup's pieces in memory. */
+/** Maximum size in bytes of one backup's pieces in memory. */
 const CACHE_BYTES = 128 * MIB;
 
 /** One volume. */

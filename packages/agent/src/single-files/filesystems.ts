@@ -3,7 +3,7 @@ import { posix } from 'node:path';
 import type { Disk } from './disks.ts';
 import { bytesOf, fieldsOf, type Guestfish, unlessFailed } from './guestfish.ts';
 
-/** Most file systems, and most lines of an fstab that count. */
+/** Maximum number of file systems, and of lines of an fstab that count. */
 const COUNT_MAX = 64;
 /** The tags of blkid, with their names in an fstab. */
 const TAGS = { UUID: 'UUID', LABEL: 'LABEL', PART_ENTRY_UUID: 'PARTUUID', PART_ENTRY_NAME: 'PARTLABEL' };

@@ -5,7 +5,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { bytesOf, CommandFailed, fieldsOf, type Guestfish, shown, textOf, unlessFailed } from './guestfish.ts';
 import { isWithin, type Mounts } from './mounts.ts';
 
-/** Most bytes of all names in a directory, and of a path. */
+/** Maximum size in bytes of all names in a directory, and of a path. */
 const NAMES_BYTES_MAX = 4 * 1_048_576;
 const PATH_BYTES_MAX = 4096;
 /** So many names fit into one command, even long ones. */

@@ -11,7 +11,7 @@ import { type DataDirectory, openDataDirectory } from './data-directory.ts';
 import type { ClusterMembership } from './identity.ts';
 import { firstIndexOf, LOG_RANGE } from './keys.ts';
 import { openStore } from './level-store.ts';
-import { readSwitchName } from './switch-name.ts';
+import { readWatchdogName } from './watchdog-name.ts';
 
 const CHILD = join(import.meta.dirname, 'data-directory-child.ts');
 const CLUSTER: ClusterMembership = {
@@ -99,18 +99,18 @@ t.test('a joining host starts empty and keeps only its key when it leaves', asyn
   await again.close();
 });
 
-t.test('each membership has its own dead-man’s switch and keeps it through a recovery', async (t) => {
+t.test('each membership has its own fencing watchdog and keeps it through a recovery', async (t) => {
   const path = await newPath(t);
   const directory = await open(path);
-  t.equal(await readSwitchName(path), undefined);
+  t.equal(await readWatchdogName(path), undefined);
   await directory.becomeMember(CLUSTER, BOOTSTRAP);
-  const first = await readSwitchName(path);
+  const first = await readWatchdogName(path);
   t.match(first, /^[0-9a-f]{16}$/);
   await directory.changeCluster({ ...CLUSTER, clusterId: 'f'.repeat(32) }, BOOTSTRAP);
-  t.equal(await readSwitchName(path), first);
+  t.equal(await readWatchdogName(path), first);
   await directory.leaveCluster();
   await directory.becomeMember(CLUSTER, BOOTSTRAP);
-  t.not(await readSwitchName(path), first, 'also in the same cluster');
+  t.not(await readWatchdogName(path), first, 'also in the same cluster');
   await directory.close();
 });
 

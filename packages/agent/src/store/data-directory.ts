@@ -7,7 +7,7 @@
  * | `identity.json` | the host's key and its membership, see `identity.ts`                          |
  * | `name`, `join-token` | from the installer, see `installed.ts`                                   |
  * | `left.json`     | the cluster that the host left last, see `departure.ts`                       |
- * | `switch.json`   | the name of the membership's dead-man's switch, see `switch-name.ts`         |
+ * | `switch.json`   | the name of the membership's fencing watchdog, see `watchdog-name.ts`         |
  * | `kvm.json`      | whether KVM was seen to work since the machine's boot; may be deleted at any time |
  * | `disks.json`    | the last health of disks with a problem; may be deleted at any time          |
  * | `audit/`        | the audit log, see `../audit/files.ts`                                        |
@@ -44,7 +44,7 @@ import {
 } from './identity.ts';
 import { type LevelStore, openStore, type StoreOptions } from './level-store.ts';
 import { corruptStore } from './storage-error.ts';
-import { nameSwitch } from './switch-name.ts';
+import { nameWatchdog } from './watchdog-name.ts';
 
 /** A directory begins in the first format, so that its host can go back to an older n3xd. The second has runs. */
 const FORMATS = { first: 1, runs: 2 };
@@ -207,7 +207,7 @@ class OpenDataDirectory implements DataDirectory {
     await this.store.wipe();
     await this.store.initialise(bootstrap);
     this.#stored = await this.store.load();
-    await asStorageError(this.path, () => nameSwitch(this.path));
+    await asStorageError(this.path, () => nameWatchdog(this.path));
     await this.#replace({ ...this.#identity, cluster });
     return this.#stored;
   }

@@ -19,7 +19,7 @@ const DIRECT_MS = 3_000;
 const ANSWER_MS = 30_000;
 const STAYS = 0;
 const DIRECT = 1;
-/** Most streams between two hosts. A live move needs up to three, and one for each volume. */
+/** Maximum number of streams between two hosts. A live migration needs up to three, and one for each volume. */
 const MAX_STREAMS = 128;
 
 /** Options for the streams of copies. */

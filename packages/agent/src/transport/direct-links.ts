@@ -19,7 +19,7 @@ export const TICKET_BYTES = NAME_BYTES + 32;
 const TLS_HANDSHAKE = 0x16;
 /** Time limit in ms for the first byte of a connection, and for its handshake. */
 const HANDSHAKE_MS = 5_000;
-/** Most connections that have not yet shown what they are. Further ones go to libp2p, which has its own limits. */
+/** Maximum number of connections that have not yet shown what they are. Further ones go to libp2p, which has its own limits. */
 const UNKNOWN_MAX = 32;
 /** Both are fast, the first one only with AES instructions. Pre-shared keys need SHA-256. */
 const SUITES = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256' } as const;

@@ -13,7 +13,7 @@ import { asError } from './error-text.ts';
 
 /** Bytes in the length of a message. */
 export const LENGTH_BYTES = 2;
-/** Most bytes of an encrypted message. */
+/** Maximum size in bytes of an encrypted message. */
 export const MESSAGE_BYTES_MAX = 0xffff;
 /** Bytes that encryption adds to a message. */
 const TAG_BYTES = 16;

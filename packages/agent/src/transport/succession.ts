@@ -4,7 +4,7 @@ import { peerIdToKey } from '@n3x/core/join/base58';
 import { z } from 'zod';
 import { createIdentity, type Identity } from './identity.ts';
 
-/** Most former keys that a host can prove. */
+/** Maximum number of former keys that a host can prove. */
 const FORMER_KEYS_MAX = 32;
 
 /** The former keys of a host, the latest first. */

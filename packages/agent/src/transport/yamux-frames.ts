@@ -7,7 +7,7 @@ export const FLAG = { syn: 1, ack: 2, fin: 4, rst: 8 } as const;
 /** The only version of the protocol. */
 export const YAMUX_VERSION = 0;
 /**
- * Most data that this host sends in one frame, in bytes. Earlier builds see nothing of a frame before its end, so a longer
+ * Maximum size in bytes of a frame that this host sends. Earlier builds see nothing of a frame before its end, so a longer
  * one would make a thin link look dead.
  */
 export const DATA_BYTES_MAX = 32 * 1024;

@@ -4,7 +4,7 @@ import { AbstractStream, type SendResult } from '@libp2p/utils';
 import type { DirectSource, Receiver } from './direct-reading.ts';
 import { DATA_BYTES_MAX, FLAG, FRAME } from './yamux-frames.ts';
 
-/** Most unread data in transit on a stream, in bytes. The protocol sets the first size. */
+/** Maximum amount of unread data in transit on a stream, in bytes. The protocol sets the first size. */
 const WINDOW = { first: 256 * 1024, last: 1024 * 1024 };
 /** The window doubles if half of it is used up within so many round trips. */
 const GROWTH_ROUND_TRIPS = 4;

@@ -11,9 +11,9 @@ import { encodeFrame, FLAG, FRAME, FrameReader, type FrameSink, type Header, YAM
 import { type StreamCarrier, YamuxStream } from './yamux-stream.ts';
 
 const PROTOCOL = '/yamux/1.0.0';
-/** Most open streams of a connection, in each direction. */
+/** Maximum number of open streams of a connection, in each direction. */
 const STREAMS_MAX = 1_000;
-/** Most frames for a full connection. Each stream adds only a few, but a peer could ask for answers without reading them. */
+/** Maximum number of frames for a full connection. Each stream adds only a few, but a peer could ask for answers without reading them. */
 const BACKLOG_FRAMES_MAX = 16_384;
 /** Time in ms between two pings. TCP connections of libp2p end after two silent minutes. */
 const PING_MS = 30_000;

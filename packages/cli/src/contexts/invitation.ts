@@ -15,7 +15,7 @@ const SCHEME = 'https://';
 const CLUSTER_BYTES = 4;
 const CHECKSUM_BYTES = 4;
 const FIELD_BYTES_MAX = 255;
-/** Most URLs of the first, second and third host. The login tells the client all others. */
+/** Maximum number of URLs of the first, second and third host. The login tells the client all others. */
 const URLS_MAX = [4, 2, 2];
 
 /** The content of an invitation. */

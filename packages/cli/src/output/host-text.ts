@@ -56,7 +56,7 @@ function amount({ vcpu, memoryMib }: HostView['free']): string {
   return `${vcpu}/${formatMemory(memoryMib)}`;
 }
 
-/** Whether its dead-man's switch works; without it the host gets no VMs that may move to another host. */
+/** Whether its fencing watchdog works; without it the host gets no VMs that may move to another host. */
 function fenceWord({ facts }: HostView, paint: Paint): string {
   if (facts?.fence === undefined) return '-';
   return facts.fence.works ? paint('good', 'works') : paint('bad', 'fails');

@@ -36,7 +36,7 @@ const ADDRESS = /\b\d{1,3}(?:\.\d{1,3}){3}\b|(?<![\w:])[0-9a-f]{0,4}(?:::?[0-9a-
 export class StandIns {
   readonly #known = new Map<string, string>();
   readonly #counts = new Map<string, number>();
-  /** Most pieces of one name: its words and the signs between them. */
+  /** Maximum number of pieces of one name: its words and the signs between them. */
   #longest = 1;
 
   /** Gives a name its stand-in, unless it has one. */

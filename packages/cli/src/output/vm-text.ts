@@ -167,7 +167,7 @@ function builtFrom({ status }: VmView): (readonly [string, string])[] {
   return versions.length === 0 ? [] : [['Built from', printable(versions.join(', '))]];
 }
 
-/** A guest with its own system has its keys on its disk, so only it can say which ones open it. */
+/** An image-based guest has its keys on its disk, so only it can say which ones open it. */
 function loginFields({ spec: { source }, keyChange, guest }: ShownVm): (readonly [string, string])[] {
   if (source.kind === 'flake' || (source.sshKeys ?? keyChange) === undefined) return [];
   const keys = source.sshKeys === undefined ? 'none' : keysText(source.sshKeys);

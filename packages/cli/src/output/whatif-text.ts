@@ -8,7 +8,7 @@ import type { Paint } from '../terminal/terminal.ts';
 import { section } from './system-text.ts';
 import { type Column, renderTable } from './table.ts';
 
-/** Most VMs in one list without `-o wide`. */
+/** Maximum number of VMs in one list without `-o wide`. */
 const SHOWN = 20;
 
 const COLUMNS: readonly Column<VmAnswer>[] = [

@@ -7,7 +7,7 @@ import { N3xError } from '@n3x/core/base/errors';
  * arguments of a process, where other users can read it.
  */
 export const CODE_MS = { printed: 15 * 60_000, launched: 60_000 } as const;
-/** Most codes, and most tokens. A further one replaces the oldest. */
+/** Maximum number of codes, and of tokens. A further one replaces the oldest. */
 const KEPT_MAX = 64;
 const WAY_OUT = 'for a new link, press Enter where "n3xctl ui" runs, or start it again';
 

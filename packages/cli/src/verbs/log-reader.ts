@@ -7,7 +7,7 @@ import { Deadline } from '../sdk/client/deadline.ts';
 import { ConnectionError } from '../sdk/errors/connection-error.ts';
 import { ControlFilter } from '../sdk/texts/control-filter.ts';
 
-/** Most lines that the API gives from the past. */
+/** Maximum number of lines that the API gives from the past. */
 export const LINES_MAX = 100_000;
 
 /** Errors that end by themselves, once a host has restarted or another has taken over. */

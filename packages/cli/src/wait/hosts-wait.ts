@@ -14,7 +14,7 @@ export interface WaitFlag {
   readonly wait?: boolean;
 }
 
-/** Most hosts that one line names. */
+/** Maximum number of hosts that one line names. */
 const NAMED_MAX = 8;
 
 /** Undefined when the wait's own end has cut the request short, so that the last answer stays. */

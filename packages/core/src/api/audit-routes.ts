@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { auditGapSchema, auditLineSchema } from '../model/audit.ts';
 import { routeTable } from './route.ts';
 
-/** Most lines of the past in one answer. */
+/** Maximum number of lines of the past in one answer. */
 export const AUDIT_LINES_MAX = 5_000;
 
 const word = z.string().min(1).max(128);

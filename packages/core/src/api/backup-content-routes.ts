@@ -4,7 +4,7 @@ import { nameSchema } from '../model/names.ts';
 import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 
-/** Most files in one answer. */
+/** Maximum number of files in one answer. */
 const PAGE_MAX = 1000;
 
 const guestFileSchema = z.object({

@@ -5,9 +5,9 @@ import { flakeRefSchema } from '../model/names.ts';
 import { sourceRefsSchema } from '../model/sources.ts';
 import { declarationSchema } from './collection-routes.ts';
 
-/** Most collections of one flake. */
+/** Maximum number of collections of one flake. */
 export const FLAKE_COLLECTIONS_MAX = 256;
-/** Most bytes of a question, and of an answer. */
+/** Maximum size in bytes of a question, and of an answer. */
 export const FLAKE_BYTES_MAX = 33_554_432;
 
 /** The content of a flake at one commit. */

@@ -51,7 +51,7 @@ export type HostCoverage = z.infer<typeof hostCoverageSchema>;
 /** The state that a forecast is about: its index, and the wall clock at which it was read. */
 const basis = { index: z.int(), atMs: z.number(), stale: z.boolean() };
 
-/** Most VMs that a forecast lists. */
+/** Maximum number of VMs that a forecast lists. */
 export const FORECAST_VMS_MAX = 1_000;
 
 const hostForecastSchema = hostCoverageSchema.extend({

@@ -4,9 +4,9 @@ import { vmNameSchema } from '../model/vm-name.ts';
 import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 
-/** Most items of a list in a report. */
+/** Maximum number of items of a list in a report. */
 export const GUEST_LIST_MAX = 64;
-/** Most characters of a text in a report. */
+/** Maximum length of a text in a report. */
 export const GUEST_TEXT_MAX = 256;
 
 const text = z
@@ -37,7 +37,7 @@ const guestReportSchema = z.object({
   /** Its clock minus its host's. */
   clockOffsetMs: z.number().optional(),
   rootKeys: list(z.object({ fingerprint: text, comment: text, isInSpec: z.boolean() })),
-  /** With its own system: whether it has the keys of its spec, and none that was removed from that. */
+  /** Of an image-based VM: whether it has the keys of its spec, and none that was removed from that. */
   login: z.object({ isConfirmed: z.boolean(), message: text }).optional(),
 });
 /** What a guest says about itself. */

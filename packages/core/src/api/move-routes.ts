@@ -11,7 +11,7 @@ import { changeQuerySchema, changeResponseSchema, readQuerySchema, vmChangeRespo
 
 const nameParams = z.strictObject({ name: nameSchema });
 
-/** Most VMs that one plan may move; the replicated command has the same limit. */
+/** Maximum number of VMs that one plan may move; the replicated command has the same limit. */
 const PLAN_MAX = 64;
 
 /** Body of `POST /v1/hosts/:name/drain`. */

@@ -68,7 +68,7 @@ function respelled(value: unknown, rules: Rules | Respell): unknown {
 }
 
 /**
- * An unchecked spec in the stored spelling. A VM with its own system gets longer timeouts than the schema's, which suit
+ * An unchecked spec in the stored spelling. An image-based VM gets longer timeouts than the schema's, which suit
  * a microVM. If the `stored` spec has the schema's, it keeps them: so the request that created it changes nothing.
  */
 export function normalizedSpec(written: unknown, stored?: VmSpec): unknown {

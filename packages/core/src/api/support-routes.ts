@@ -4,7 +4,7 @@ import { nameSchema } from '../model/names.ts';
 import { vmNameSchema } from '../model/vm-name.ts';
 import { routeTable } from './route.ts';
 
-/** Most VMs whose consoles one bundle contains. */
+/** Maximum number of VMs whose consoles one bundle contains. */
 export const CONSOLES_MAX = 8;
 
 /** A host's part of a bundle, without the secrets that this host knows. */

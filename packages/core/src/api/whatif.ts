@@ -39,7 +39,7 @@ const questionSchema = z.discriminatedUnion('type', [
 /** What happens in the simulation. */
 export type Question = z.infer<typeof questionSchema>;
 
-/** Most runs of one simulation. */
+/** Maximum number of runs of one simulation. */
 export const RUNS_MAX = 1_000;
 /** The first run may take this many times the time limit. */
 export const FIRST_RUN_PATIENCE = 3;

@@ -21,7 +21,7 @@ import type { Decision, LeaderView } from './decision.ts';
 /** In ms: the time between two passes, and between two searches for overdue backups. */
 const PASS_MS = 1_000;
 const OVERDUE_MS = 10_000;
-/** Most overdue backups that one search reports. */
+/** Maximum number of overdue backups that one search reports. */
 const OVERDUE_MAX = 256;
 /** The delays before the prunes of a target that stays untidy. */
 const PRUNE_BACKOFF: BackoffLimits = [10_000, 24 * 3_600_000];

@@ -20,7 +20,7 @@ const RETRIES: BackoffLimits = [5_000, 15 * 60_000];
 /** The shortest and the longest time in ms between the starts of two looks at all warnings. */
 const LOOK_MIN_MS = 500;
 const LOOK_MAX_MS = 5_000;
-/** Most VMs that one call looks at. A look continues in the next call. */
+/** Maximum number of VMs that one call looks at. A look continues in the next call. */
 const VMS_PER_CALL = 500;
 
 type View = Pick<LeaderView, 'selfId' | 'wallMs'>;

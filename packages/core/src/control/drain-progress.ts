@@ -44,7 +44,7 @@ export interface DrainProgress {
   readonly vms: readonly DrainedVm[];
 }
 
-/** Most VMs, and most volumes, in a report. */
+/** Maximum number of VMs, and of volumes, in a report. */
 const LISTED = 256;
 
 function onItsWay(state: ClusterState, vm: Vm): DrainedVm {

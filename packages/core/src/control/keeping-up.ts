@@ -7,7 +7,7 @@ import type { LogIndex, NodeId } from '../raft/types.ts';
 import type { LeaseRenewMessage } from '../wire/peer-message.ts';
 import { CONTROL_OPTIONS } from './decision.ts';
 
-/** Most time in ms by which a host may lag with an excuse. */
+/** Maximum time in ms by which a host may lag with an excuse. */
 const LAG_MS = 60_000;
 /** Time in ms without any advance after which the agent of a relay is stuck. A busy relay feeds it only every few seconds. */
 const AGENT_STUCK_MS = 2 * CONTROL_OPTIONS.lostAfterMs;

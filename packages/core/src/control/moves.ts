@@ -26,7 +26,7 @@ type View = Pick<LeaderView, 'selfId' | 'wallMs' | 'inFlight'>;
 
 const PREFIX = 'move/';
 
-/** Most VMs that are examined per host in one pass. The cost of each grows with the number of hosts. */
+/** Maximum number of VMs that are examined per host in one pass. The cost of each grows with the number of hosts. */
 export const EXAMINED_PER_HOST = 64;
 
 /** The same limit for a host whose VMs fitted nowhere when last examined. */
@@ -39,7 +39,7 @@ export const TURN_MS = 1_000;
 const PATIENCE_MS = 60_000;
 /** The same for a VM whose peer catches up, as after the peer's own turn in a rollout. */
 const RESYNC_MS = 3_600_000;
-/** Most VMs named in a note. */
+/** Maximum number of VMs named in a note. */
 const NAMED = 8;
 
 function byName(a: Vm, b: Vm): number {

@@ -127,7 +127,7 @@ export function nextReturn(
   if (busy >= (isProven ? DRAIN_PARALLEL : 1)) return 'wait';
   const sent = new Set(one.vms?.flatMap((entry) => (entry.sent === true ? entry.name : [])));
   const own = listed.filter(({ name, assignment }) => !sent.has(name) && assignment?.hostId !== host.id);
-  // A live move costs no restart, so it needs no gain.
+  // A live migration costs no restart, so it needs no gain.
   const isLive = (vm: Vm): boolean => liveObstacle(state, vm, host) === undefined;
   const better = own.filter((vm) => isLive(vm) || (mayMove(state, vm) && isBetterOn(state, vm, host)));
   let waits = false;

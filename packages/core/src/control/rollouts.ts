@@ -39,7 +39,7 @@ export const SILENT_MS = 60_000;
  */
 export const RETURN_MS = { live: 900_000, reboot: 1_500_000 } as const;
 
-/** Most hosts that go from their drain to their switch in one pass. For each, `apply` looks at all hosts of the rollout. */
+/** Maximum number of hosts that go from their drain to their switch in one pass. For each, `apply` looks at all hosts of the rollout. */
 const DRAINED_PER_PASS = 16;
 
 /** Time in ms that a host may be silent since its turn began. */

@@ -24,7 +24,7 @@ import { SteadyAges } from './steady-ages.ts';
 
 /** Time in ms between the starts of two passes over all VMs and snapshots. */
 const PASS_MS = 500;
-/** Most VMs, volumes and snapshots that one call looks at. A pass continues in the next call. */
+/** Maximum number of VMs, volumes and snapshots that one call looks at. A pass continues in the next call. */
 const LOOKS_PER_CALL = 200;
 /** A failed snapshot is repeated after its interval, but at most this many ms later. */
 const RETRY_MS = 60_000;

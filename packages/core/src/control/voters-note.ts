@@ -4,7 +4,7 @@ import { isOutvoted } from '../machine/host/divergence.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host.ts';
 
-/** Most hosts named in one note. */
+/** Maximum number of hosts named in one note. */
 const SHOWN = 4;
 
 /** The names of the first hosts, and the number of the others. */

@@ -25,7 +25,7 @@ import { SANDBOX_TERM, type Sandbox } from './sandbox.ts';
 
 /** A pass of the scheduler ranks the hosts for its VMs in one step, so it must be short. Reasons are only needed at the end. */
 const LIMITS = { ...SCHEDULE_LIMITS, assignments: 128, explanations: 0 };
-/** Most rounds for each VM of the cluster. A move takes four. */
+/** Maximum number of rounds for each VM of the cluster. A move takes four. */
 const ROUNDS_PER_VM = 8;
 
 /** The next thing that a host would report about a VM that is leaving. */
@@ -53,7 +53,7 @@ function readyReport(vm: Vm): Command | undefined {
   return { type: 'vmReport', hostId: assignment.hostId, reports: [report] };
 }
 
-/** The reports that a live move waits for. */
+/** The reports that a live migration waits for. */
 function awaitedReports(state: ClusterState, vm: Vm): Command[] {
   if (moveOf(vm)?.live === undefined) return [];
   const pending = vmVolumes(vm).flatMap((volume) => snapshotsOf(state, volume).filter(isPending));

@@ -30,7 +30,7 @@ export function bootableMemoryMib({ source, memoryMib }: VmSpec): number {
 
 /**
  * Hardware revision 2 on QEMU. On the PCI bus of a microVM, the balloon would lie at the top of the host's physical addresses,
- * which the target of a live move may lack. The watchdog lies below 4 GiB.
+ * which the target of a live migration may lack. The watchdog lies below 4 GiB.
  */
 export const HARDWARE_MODULE = `# Gives this guest a balloon that returns free memory to its host, and a watchdog.
 hasRoomForBalloon:

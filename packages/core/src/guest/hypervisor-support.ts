@@ -18,13 +18,13 @@ interface Support {
   readonly notify: boolean;
   /** Its guests boot with NixOS's scripted initrd, because microvm.nix cannot use the one with systemd there. */
   readonly scriptedInitrd?: true;
-  /** Most vCPUs. */
+  /** Maximum number of vCPUs. */
   readonly vcpuMax?: number;
-  /** Most volumes, not counting the guest's store. */
+  /** Maximum number of volumes, not counting the guest's store. */
   readonly volumes?: number;
-  /** Most network interfaces. */
+  /** Maximum number of network interfaces. */
   readonly interfacesMax?: number;
-  /** Most volumes and interfaces together, if its machine has a fixed number of slots. */
+  /** Maximum number of volumes and interfaces together, if its machine has a fixed number of slots. */
   readonly slots?: { readonly system: NixSystem; readonly max: number };
 }
 

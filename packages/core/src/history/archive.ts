@@ -11,7 +11,7 @@
  */
 import { consolidated, type Figure, GAP, MINUTE_MS, MINUTE_SAMPLES_MAX, merged, type Step, startOf } from './steps.ts';
 
-/** Most metrics of one archive. */
+/** Maximum number of metrics of one archive. */
 export const METRICS_MAX = 6;
 const SLOT_BYTES = 64;
 const CHECKSUM_AT = 60;

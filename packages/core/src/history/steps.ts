@@ -20,9 +20,9 @@ export type Values = readonly (number | null)[];
 
 /** The shortest step, in ms. */
 export const MINUTE_MS = 60_000;
-/** Most samples that a minute counts. It has six, unless the clock goes back. */
+/** Maximum number of samples that a minute counts. It has six, unless the clock goes back. */
 export const MINUTE_SAMPLES_MAX = 8;
-/** Most minutes that wait in memory for the disk. */
+/** Maximum number of minutes that wait in memory for the disk. */
 export const UNSAVED_MAX = 60;
 /** The figure of a gap. */
 export const GAP: Figure = { samples: 0, average: 0, peak: 0 };

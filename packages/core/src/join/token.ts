@@ -44,11 +44,11 @@ export type TokenResult = { readonly ok: true; readonly token: JoinToken } | ({ 
 /** Random bytes needed for a token: its id, then its secret. */
 export const TOKEN_RANDOM_BYTES = 24;
 
-/** Most addresses in a token. */
+/** Maximum number of addresses in a token. */
 export const MAX_TOKEN_ADDRESSES = 8;
-/** Most addresses in a token that every build can read. */
+/** Maximum number of addresses in a token that every build can read. */
 export const MAX_PLAIN_TOKEN_ADDRESSES = 3;
-/** Most members in a token. */
+/** Maximum number of members in a token. */
 export const MAX_TOKEN_MEMBERS = 3;
 
 const PLAIN = 'n3x1.';

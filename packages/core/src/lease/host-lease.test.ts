@@ -11,7 +11,7 @@ t.test('a lease lasts from the sending of the renewal, not from its answer', (t)
   t.match(lease.renew(1_000), { type: 'leaseRenew', bootId: 'b1', sequence: 1 });
   lease.granted(grant(1));
   t.equal(lease.wantsArmed(10, 3_000), 6_000);
-  t.equal(lease.untilMs, Number.NEGATIVE_INFINITY, 'not before the switch is armed');
+  t.equal(lease.untilMs, Number.NEGATIVE_INFINITY, 'not before the watchdog is armed');
   t.equal(lease.wantsArmed(10, 3_000), undefined, 'one order at a time');
   lease.armed(6_000, null);
   t.equal(lease.untilMs, 6_000);
@@ -27,7 +27,7 @@ t.test('a lease counts once the state is as new as the leader was', (t) => {
   t.end();
 });
 
-t.test('a switch is broken after three failures in a row, from the end of the lease until it arms again', (t) => {
+t.test('a watchdog is broken after three failures in a row, from the end of the lease until it arms again', (t) => {
   const lease = new HostLease('b1');
   lease.armed(6_000, null);
   for (const deadlineMs of [7_500, 9_000]) lease.armed(deadlineMs, 'no space left');
@@ -81,7 +81,7 @@ t.test('it asks no more often for a grant that nothing here needs to be armed fo
   t.end();
 });
 
-t.test('a switch that does not arm leaves the lease as it was, and says why', (t) => {
+t.test('a watchdog that does not arm leaves the lease as it was, and says why', (t) => {
   const lease = new HostLease('b1');
   lease.renew(0);
   lease.granted(grant(1));
@@ -102,7 +102,7 @@ t.test('a switch that does not arm leaves the lease as it was, and says why', (t
   t.end();
 });
 
-/** A run that finds the switch armed until 60,000, with its first lease sent at 1,000. */
+/** A run that finds the watchdog armed until 60,000, with its first lease sent at 1,000. */
 function afterRestart(): HostLease {
   const lease = new HostLease('b1', 60_000);
   lease.renew(1_000);
@@ -131,7 +131,7 @@ t.test(
     lease.renew(14_000);
     lease.granted(grant(++sequence));
     t.equal(lease.wantsArmed(10, 14_000, true), 19_000);
-    t.ok(lease.isFormer, 'until the switch has answered');
+    t.ok(lease.isFormer, 'until the watchdog has answered');
     lease.armed(19_000, null);
     t.notOk(lease.isFormer);
     t.equal(lease.untilMs, 19_000);
@@ -140,7 +140,7 @@ t.test(
 );
 
 t.test(
-  'without a restart that the cluster knows of, or once that is over, the switch is armed for the ordinary lease',
+  'without a restart that the cluster knows of, or once that is over, the watchdog is armed for the ordinary lease',
   (t) => {
     t.equal(afterRestart().wantsArmed(10, 1_100, false), 6_000);
     const over = afterRestart();

@@ -1,22 +1,22 @@
 /**
  * The lease of one host, as the host counts it: short, from when it sent the renewal, on its own boot clock. The lease
- * is valid only once the dead-man's switch is armed for its end, and the host's state has reached the index in
+ * is valid only once the fencing watchdog is armed for its end, and the host's state has reached the index in
  * the grant. So the host knows about everything that was given to others before. The lease is lost with
- * the process. The switch then still watches running VMs, and nothing starts before the next process has a lease of its
+ * the process. The watchdog then still watches running VMs, and nothing starts before the next process has a lease of its
  * own.
  */
 import { assert } from '../base/assert.ts';
 import type { LeaseGrantMessage, LeaseRenewMessage } from '../wire/peer-message.ts';
 
-/** Most unanswered renewals that are remembered. */
+/** Maximum number of unanswered renewals that are remembered. */
 const UNANSWERED_MAX = 64;
-/** Most grants that are kept while the state is too old for them. */
+/** Maximum number of grants that are kept while the state is too old for them. */
 const EARLIER_MAX = 16;
 /** Time in ms between two requests while there is no lease. */
 const RETRY_MS = 500;
 /** Time in ms between two orders to enforce the end of a lease. */
 const ENFORCE_MS = 200;
-/** Failures in a row after which the switch counts as broken. */
+/** Failures in a row after which the watchdog counts as broken. */
 const BROKEN_AFTER = 3;
 
 /** State of the lease. All times are in ms on the boot clock. */
@@ -24,9 +24,9 @@ export interface LeaseState {
   readonly nowMs: number;
   /** Until when fenced VMs may run. */
   readonly untilMs: number;
-  /** Why the dead-man's switch could not be armed last time; null when it could. */
+  /** Why the fencing watchdog could not be armed last time; null when it could. */
   readonly problem: string | null;
-  /** Whether the switch keeps failing, and the lease has ended over that. */
+  /** Whether the watchdog keeps failing, and the lease has ended over that. */
   readonly isBroken?: boolean;
   /** Whether the log has this host as shut down. Others then count on its fenced VMs being off, whatever its lease. */
   readonly isShutDown?: boolean;
@@ -41,13 +41,13 @@ interface Granted {
 /**
  * The lease of one run of a host's daemon. All times are of the host's boot clock, in ms.
  *
- * An earlier run may have left the switch armed for the longer lease of its restart. The switch stays armed for that
+ * An earlier run may have left the watchdog armed for the longer lease of its restart. The watchdog stays armed for that
  * lease until this run has renewed in time for as long as a lease lasts: a host that starts its daemon is busy, and
  * renewals come late.
  */
 export class HostLease {
   readonly #bootId: string;
-  /** The deadline that an earlier run armed the switch for, as long as it may stay in force. */
+  /** The deadline that an earlier run armed the watchdog for, as long as it may stay in force. */
   #formerMs: number;
   /** Since when this run has renewed its own lease in time; null while it has not. */
   #steadySinceMs: number | null = null;
@@ -63,25 +63,25 @@ export class HostLease {
   #earlier: Granted[] = [];
   /** Whether this run was promised a longer lease, and still needs it. */
   #isPromised = false;
-  /** A deadline that the switch was asked to arm and has not confirmed yet. */
+  /** A deadline that the watchdog was asked to arm and has not confirmed yet. */
   #arming: number | null = null;
   #armedMs = Number.NEGATIVE_INFINITY;
   #problem: string | null = null;
   #failures = 0;
   #enforcedMs = Number.NEGATIVE_INFINITY;
 
-  /** `bootId` identifies this run. `formerMs` is the deadline that the switch was armed for when the run began. */
+  /** `bootId` identifies this run. `formerMs` is the deadline that the watchdog was armed for when the run began. */
   constructor(bootId: string, formerMs = Number.NEGATIVE_INFINITY) {
     this.#bootId = bootId;
     this.#formerMs = formerMs;
   }
 
-  /** Until when fenced VMs may run, according to the armed switch. May be in the past. */
+  /** Until when fenced VMs may run, according to the armed watchdog. May be in the past. */
   get untilMs(): number {
     return this.#armedMs;
   }
 
-  /** Whether the switch is armed for an earlier run's restart lease, or is about to be. */
+  /** Whether the watchdog is armed for an earlier run's restart lease, or is about to be. */
   get isFormer(): boolean {
     if (this.#formerMs === Number.NEGATIVE_INFINITY) return false;
     return this.#armedMs === this.#formerMs || this.#arming === this.#formerMs;
@@ -93,19 +93,19 @@ export class HostLease {
     this.#formerMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Why the switch could not be armed lately; null when it could. */
+  /** Why the watchdog could not be armed lately; null when it could. */
   get problem(): string | null {
     return this.#problem;
   }
 
-  /** Whether the switch keeps failing, and the lease has ended over that. */
+  /** Whether the watchdog keeps failing, and the lease has ended over that. */
   isBroken(nowMs: number): boolean {
     return this.#failures >= BROKEN_AFTER && nowMs >= this.#armedMs;
   }
 
   /** The next request, if it is due. It must be sent immediately. With `isPaced`, only {@link hurry} makes it due. */
   renew(nowMs: number, isPaced = false): LeaseRenewMessage | undefined {
-    // A grant need not be armed: a host without fenced VMs does not use the switch, and need not hurry.
+    // A grant need not be armed: a host without fenced VMs does not use the watchdog, and need not hurry.
     const heldMs = Math.max(this.#armedMs, this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY);
     const everyMs = nowMs < heldMs ? this.#renewMs : Math.min(this.#renewMs, RETRY_MS);
     if (this.#lastSentMs !== null && (isPaced || nowMs - this.#lastSentMs < everyMs)) return undefined;
@@ -160,7 +160,7 @@ export class HostLease {
 
   /** This run no longer needs what it was promised. That ends like the lease of an earlier run. False: ask again later. */
   standDown(): boolean {
-    // Only a settled switch tells which deadline is in force.
+    // Only a settled watchdog tells which deadline is in force.
     if (!this.#isPromised || this.#arming !== null) return !this.#isPromised;
     this.#formerMs = this.#armedMs;
     this.#isPromised = false;
@@ -174,13 +174,13 @@ export class HostLease {
     this.#earlier = [];
   }
 
-  /** Whether the switch is not yet armed for this deadline, and has not failed either. */
+  /** Whether the watchdog is not yet armed for this deadline, and has not failed either. */
   awaits(deadlineMs: number): boolean {
     return this.#granted?.deadlineMs === deadlineMs && this.#armedMs < deadlineMs;
   }
 
   /**
-   * The deadline to arm the switch for now; undefined when nothing should change. `appliedIndex` is the index of the
+   * The deadline to arm the watchdog for now; undefined when nothing should change. `appliedIndex` is the index of the
    * state. `isRestarting` says whether, according to that state, this host's restart lease is still in force. Only one
    * request may be pending at a time.
    */
@@ -197,7 +197,7 @@ export class HostLease {
     return deadlineMs;
   }
 
-  /** Whether to do the switch's work beside it now, because it may be dead or late. A true result counts as done. */
+  /** Whether to do the watchdog's work beside it now, because it may be dead or late. A true result counts as done. */
   wantsEnforced(nowMs: number): boolean {
     if (nowMs < this.#armedMs || nowMs < this.#enforcedMs + ENFORCE_MS) return false;
     this.#enforcedMs = nowMs;
@@ -220,7 +220,7 @@ export class HostLease {
     return this.#steadySinceMs !== null && nowMs - this.#steadySinceMs >= this.#holdMs;
   }
 
-  /** Handles the answer of the switch. */
+  /** Handles the answer of the watchdog. */
   armed(deadlineMs: number, problem: string | null): void {
     if (this.#arming === deadlineMs) this.#arming = null;
     // The first of several failures names the cause, and the others often only its effects.

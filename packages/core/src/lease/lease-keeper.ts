@@ -27,7 +27,7 @@ export interface LeaseDecision {
   readonly command: Command;
 }
 
-/** Most VMs that are taken off lost hosts in one pass. */
+/** Maximum number of VMs that are taken off lost hosts in one pass. */
 const FAILOVERS_PER_PASS = 256;
 
 /** A renewal that waits for proof of leadership. */

@@ -4,7 +4,7 @@
  * 1. Each host asks the leader for a lease, every quarter of its life (`host-lease.ts`).
  * 2. The leader proves that it still leads, with a read that a majority confirms, and grants what was asked for before
  *    that (`lease-keeper.ts`).
- * 3. The host counts the lease from when it asked, and arms its dead-man's switch for the end (`ports/fence.ts`). Until
+ * 3. The host counts the lease from when it asked, and arms its fencing watchdog for the end (`ports/fence.ts`). Until
  *    then it may run fenced VMs.
  * 4. The leader counts from when it granted, and for longer than any host's clock can be wrong. Then no fenced guest
  *    executes on that host, and its VMs may start elsewhere (`machine/vm/failover.ts`).
@@ -168,7 +168,7 @@ export class Leases {
     }
   }
 
-  /** Handles the answer of the dead-man's switch. True when it changes which VMs may run. */
+  /** Handles the answer of the fencing watchdog. True when it changes which VMs may run. */
   armed(deadlineMs: number, outcome: FenceOutcome): boolean {
     const held = this.#own.untilMs > this.#nowMs;
     if (!outcome.ok && this.#own.problem === null)
@@ -178,7 +178,7 @@ export class Leases {
   }
 
   /**
-   * Sends a renewal, arms the switch and asks for proof of leadership, whichever is due. This host hears from `leader`.
+   * Sends a renewal, arms the watchdog and asks for proof of leadership, whichever is due. This host hears from `leader`.
    * `current`: the state was confirmed to be current. `runsAlone`: an operator has said that all other hosts are off.
    */
   run(state: ClusterState, leader: NodeId, current: boolean, runsAlone: boolean): void {
@@ -200,7 +200,7 @@ export class Leases {
     if (work !== undefined || this.#restart.isInUse(this.#self))
       this.#restart.run({ state, lease: this.#own, voters, isNeeded, work, nowMs: this.#nowMs, current, propose });
     if (isNeeded && this.#own.wantsEnforced(this.#nowMs)) this.#parts.fence.enforce();
-    // Only an attempt shows that a broken switch works again.
+    // Only an attempt shows that a broken watchdog works again.
     if (!isNeeded && !this.#own.isFormer && !this.#own.isBroken(this.#nowMs)) return;
     const isRestarting = this.#self?.restarting !== undefined;
     const deadlineMs = this.#own.wantsArmed(leadership.applied.index, this.#nowMs, isRestarting);
@@ -235,7 +235,7 @@ export class Leases {
 
   /**
    * Whether to let the lease end, so that others get the VMs. Each renewal would keep them on a host that cannot run them.
-   * A guest that still executes may have outlived a dead switch, so its host must keep the lease. A switch without a deadline
+   * A guest that still executes may have outlived a dead watchdog, so its host must keep the lease. A watchdog without a deadline
    * keeps the VMs here anyway, and needs grants for its next attempts.
    */
   #givesUp(state: ClusterState): boolean {
@@ -274,7 +274,7 @@ export class Leases {
     else this.#parts.send(to, message);
   }
 
-  /** Only a host with fenced VMs needs the switch. */
+  /** Only a host with fenced VMs needs the watchdog. */
   #readState(state: ClusterState, voters: readonly NodeId[]): void {
     if (!this.#isStateNew) return;
     this.#isStateNew = false;

@@ -80,7 +80,7 @@ function switchesLive(state: ClusterState, hostId: NodeId): boolean {
   return false;
 }
 
-/** Whether a live switch has to wait, because the dead-man's switch is not yet armed for the longer lease. */
+/** Whether a live switch has to wait, because the fencing watchdog is not yet armed for the longer lease. */
 export function awaitsLease(state: ClusterState, hostId: NodeId, { nowMs, untilMs, isBroken }: LeaseState): boolean {
   if (isBroken === true || !switchesLive(state, hostId) || !needsLease(state, hostId)) return false;
   const holdMs = state.host(hostId)?.restarting?.holdMs;

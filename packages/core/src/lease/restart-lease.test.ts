@@ -26,7 +26,7 @@ function lab() {
   return { cluster, lease, restart, proposed, run, hold };
 }
 
-t.test('the longer lease is counted from before it was asked for, and holds once the switch is armed', (t) => {
+t.test('the longer lease is counted from before it was asked for, and holds once the watchdog is armed', (t) => {
   const { cluster, lease, restart, proposed, run, hold } = lab();
   t.equal(run(2_000), 'none');
   restart.ask(2_000);
@@ -47,7 +47,7 @@ t.test('the longer lease is counted from before it was asked for, and holds once
   t.end();
 });
 
-t.test('a switch that does not arm ends it', (t) => {
+t.test('a watchdog that does not arm ends it', (t) => {
   const { cluster, lease, restart, run } = lab();
   restart.ask(2_000);
   const { index } = cluster.apply({ type: 'hostRestarting', hostId: 1, bootId: 'b1' });
@@ -82,7 +82,7 @@ t.test('the run that comes says that it is over once its own lease is armed, or 
   const propose = (_key: string, one: Command): void => void proposed.push(one);
   const look = { state: cluster.state, voters: [], work: undefined, lease, current: true, propose };
   restart.run({ ...look, isNeeded: true, nowMs: 1_000 });
-  t.same(proposed, [], 'the switch may still be armed for the longer one');
+  t.same(proposed, [], 'the watchdog may still be armed for the longer one');
   restart.run({ ...look, current: false, isNeeded: false, nowMs: 1_000 });
   t.same(proposed, [], 'an old state may lack what is fenced here');
   restart.run({ ...look, isNeeded: false, nowMs: 1_000 });
@@ -97,7 +97,7 @@ t.test('the run that comes says that it is over once its own lease is armed, or 
   t.end();
 });
 
-t.test('it is not over while the switch is armed for what an earlier run was promised', (t) => {
+t.test('it is not over while the watchdog is armed for what an earlier run was promised', (t) => {
   const { cluster } = lab();
   const { index } = cluster.apply({ type: 'hostRestarting', hostId: 1, bootId: 'b0' });
   const proposed: Command[] = [];

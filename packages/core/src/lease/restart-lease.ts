@@ -1,7 +1,7 @@
 /**
  * The longer lease of a host for planned work. A host asks for it through the log, counts it from before it asked, and has
- * the switch armed for its end. A run that ends does so before its process exits, and the next run ends the restart. A
- * run that stays holds it for as long as the work lasts. Either ends it once its renewals are steady and the switch is
+ * the watchdog armed for its end. A run that ends does so before its process exits, and the next run ends the restart. A
+ * run that stays holds it for as long as the work lasts. Either ends it once its renewals are steady and the watchdog is
  * armed for a normal lease.
  */
 
@@ -24,8 +24,8 @@ const LEARN_MS = 300;
 
 /**
  * State of the run that is ending. `none`: it has not asked. `waiting`: the lease may still come, for itself or for the
- * hosts that need its vote. `yielding`: its vote moves to another host. `held`: the switch is armed for its end. `unneeded`: no VM here runs under a lease, or the
- * cluster grants no restart leases. `failed`: the switch could not be armed.
+ * hosts that need its vote. `yielding`: its vote moves to another host. `held`: the watchdog is armed for its end. `unneeded`: no VM here runs under a lease, or the
+ * cluster grants no restart leases. `failed`: the watchdog could not be armed.
  */
 export type RestartLeaseState = 'none' | 'waiting' | 'yielding' | 'held' | 'unneeded' | 'failed';
 
@@ -200,7 +200,7 @@ export class RestartLease {
     const host = state.host(this.#hostId);
     const index = host?.restarting?.index ?? host?.shutdownIndex;
     if (index === undefined) return;
-    // Until the switch is armed for a lease of this run, the earlier run's deadline may still be in force.
+    // Until the watchdog is armed for a lease of this run, the earlier run's deadline may still be in force.
     if (lease.isFormer || (isNeeded && lease.untilMs === Number.NEGATIVE_INFINITY)) return;
     lease.forgetFormer();
     propose('restarted', { type: 'hostRestartOver', hostId: this.#hostId, index, cause: 'back' });

@@ -13,9 +13,9 @@ export interface CompactionOptions {
   readonly compactAfterBytes: number;
   /** Entries that are always kept, so that a follower that was away for a moment needs no snapshot. */
   readonly keepEntries: number;
-  /** Most entries kept for a live follower that lags. */
+  /** Maximum number of entries kept for a live follower that lags. */
   readonly lagEntries: number;
-  /** Most bytes kept for a live follower that lags. */
+  /** Maximum number of bytes kept for a live follower that lags. */
   readonly lagBytes: number;
 }
 

@@ -26,7 +26,7 @@ const HASH_MS = 10_000;
 const REPEAT_MS = 3_000;
 /** Time in ms that a new leader gives the hosts to find it. */
 const SETTLE_MS = 2_000;
-/** Most time in ms that one tick makes up for. */
+/** Maximum time in ms that one tick makes up for. */
 const CATCH_UP_MS = 1_000;
 
 /** What comparisons need from their loop. */

@@ -49,7 +49,7 @@ import { Workers } from './workers.ts';
 
 /** Time in ms to wait for proof that this host is leader. After that, the hosts that need it ask again. */
 const PROOF_MS = 5_000;
-/** Most commands of the loop itself that may be in progress. */
+/** Maximum number of commands of the loop itself that may be in progress. */
 const OWN_PROPOSALS_LIMIT = 2048;
 
 export type { LoopStatus };

@@ -57,7 +57,7 @@ export type LoopInput =
   /** The client is gone, so its answer may be dropped. */
   | { readonly type: 'cancel'; readonly id: number }
   | DriverInput
-  /** The result of arming the dead-man's switch for this deadline. */
+  /** The result of arming the fencing watchdog for this deadline. */
   | { readonly type: 'fenceArmed'; readonly deadlineMs: number; readonly outcome: FenceOutcome }
   /** Transfer leadership, if this host has it, before the daemon stops. */
   | { readonly type: 'handOver' }

@@ -15,7 +15,7 @@ export interface LoopOptions extends CompactionOptions {
   /** Distinguishes this run of the daemon from earlier ones in request ids. The shell chooses it at random. */
   readonly bootId: string;
   /**
-   * The deadline for which an earlier run of the daemon left the dead-man's switch armed, on the clock of
+   * The deadline for which an earlier run of the daemon left the fencing watchdog armed, on the clock of
    * `HostLoop.clock`. Absent when it is not armed, or the deadline is unknown.
    */
   readonly fencedUntilMs?: number;
@@ -27,7 +27,7 @@ export interface LoopOptions extends CompactionOptions {
   readonly heartbeatTicks: number;
   /** Ticks without a leader before a campaign. Randomised up to twice this number. */
   readonly electionTicks: number;
-  /** Most client requests that may wait at the same time. */
+  /** Maximum number of client requests that may wait at the same time. */
   readonly maxPendingRequests: number;
   /** Time in ms that a request waits for a quorum before it fails with `noQuorum`. */
   readonly noQuorumGraceMs: number;
@@ -44,7 +44,7 @@ export interface LoopOptions extends CompactionOptions {
   readonly controlTicks: number;
   /** Entries and rounds of reads per tick from which on a host is under load (`load.ts`). The simulator lowers it. */
   readonly loadPerTick: number;
-  /** Most hosts of a cluster in which agents follow the leader itself. The same on all hosts; the simulator lowers it. */
+  /** Maximum number of hosts of a cluster in which agents follow the leader itself. The same on all hosts; the simulator lowers it. */
   readonly directHosts: number;
   /** Command formats that this build reads. The simulator uses others to act as older and newer builds. */
   readonly commandFormats: FormatRange;

@@ -7,7 +7,7 @@ import type { JournalPort } from '../ports/journal.ts';
 /** Lateness in ms from which on a host is overloaded, and the most that it remembers. */
 const OVERLOADED_MS = 2_000;
 const KEPT_MS = 4_000;
-/** Most lateness in ms of one tick. A single pause, such as a suspension, is no overload. */
+/** Maximum lateness in ms of one tick. A single pause, such as a suspension, is no overload. */
 const PAUSE_MS = 1_500;
 
 /** The lateness of one loop. It grows while more than half of the ticks are missing. */

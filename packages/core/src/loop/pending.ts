@@ -196,7 +196,7 @@ function expiryCode(
   return nowMs - Math.max(since, pending.receivedAtMs) >= view.noQuorumGraceMs ? 'noQuorum' : null;
 }
 
-/** Most attempts at a batch whose answers still count. */
+/** Maximum number of attempts at a batch whose answers still count. */
 const CONTEXTS_MAX = 16;
 
 /**

@@ -11,7 +11,7 @@ import type { PendingCommands } from './pending.ts';
 import { tooLarge } from './relay/entry-size.ts';
 import type { Topology } from './relay/topology.ts';
 
-/** Most payload bytes in one proposal message to the leader. */
+/** Maximum number of payload bytes in one proposal message to the leader. */
 const PROPOSAL_BATCH_BYTES = 1024 * 1024;
 
 /** The source and the destination of proposals. */

@@ -5,7 +5,7 @@
 import { entriesSize } from '../raft/entry-size.ts';
 import type { ConfState, Entry, LogIndex, Message, MsgApp, MsgHeartbeat, NodeId } from '../raft/types.ts';
 
-/** Most payload bytes and messages that wait for one follower. Raft's window has room for many more. */
+/** Maximum number of payload bytes and messages that wait for one follower. Raft's window has room for many more. */
 const HELD_MAX = { bytes: 256 * 1024, messages: 64 };
 
 /** Wake-ups between two checks of the winners. A synced write must fit in between. */

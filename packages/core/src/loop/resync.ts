@@ -16,7 +16,7 @@ import { GIVE_UP_MS, SnapshotSender } from './snapshot-sender.ts';
 
 /** Time in ms between two searches for requests. Each begins at most one transfer. */
 const SEARCH_MS = 1_000;
-/** Most hosts that get the state at the same time. */
+/** Maximum number of hosts that get the state at the same time. */
 const TRANSFERS_MAX = 4;
 /** The pause after a transfer, if the request is still there. */
 const RETRY: BackoffLimits = [5_000, 60_000];

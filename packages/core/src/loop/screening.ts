@@ -11,7 +11,7 @@ import type { Replica } from './replica.ts';
 const QUIET_MS = 10_000;
 /** Least time in ms between two elections that followers without a vote force on this host. */
 const DEPOSE_MS = 60_000;
-/** Most terms by which they raise the term at a time. */
+/** Maximum step by which they raise the term. */
 const TERMS_MAX = 1024;
 
 /** The parts of a loop that the checks need. */

@@ -13,7 +13,7 @@ export const CHUNK_BYTES = 256 * 1024;
 export const RESEND_MS = 1_000;
 /** The size of the first piece. */
 const SMALL_BYTES = CHUNK_BYTES / 16;
-/** Most questions that count as unanswered after a lost piece. Older ones were probably lost with it. */
+/** Maximum number of questions that count as unanswered after a lost piece. Older ones were probably lost with it. */
 const QUESTIONS_IN_FLIGHT = 2;
 /** Time in ms without progress after which a transfer is given up. */
 export const GIVE_UP_MS = 20_000;

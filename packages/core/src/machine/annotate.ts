@@ -11,7 +11,7 @@ import { copyOf } from './state/in-order.ts';
 import type { Transaction } from './state/transaction.ts';
 import { done, no, notFound, overtaken, unchanged, type Verdict } from './verdict.ts';
 
-/** Most characters of all keys and values of one object together, in UTF-16 units. */
+/** Maximum length of all keys and values of one object together, in UTF-16 units. */
 export const ANNOTATIONS_TOTAL_MAX = 65_536;
 
 /** Applies the changes to `before`; undefined when nothing changes. */

@@ -29,7 +29,7 @@ const savedFields = {
   stateVersion: stateVersionSchema.optional(),
   /** The hardware revision that the VM was created with. */
   hardware: hardwareRevisionSchema.optional(),
-  /** Of a VM that boots its own system. */
+  /** Of an image-based VM. */
   identity: bootIdentitySchema.optional(),
   /** Number of the disks and shares of its flake or its modules that were no volumes. The backup lacks them. */
   otherDisks: z.int().min(1).optional(),

@@ -9,7 +9,7 @@ import { systemPathSchema } from './rollout-host.ts';
 export const NETBOOT = 'netboot';
 /** The label that names the NixOS configuration of a host, unless a configuration has the host's name. */
 export const CLASS_LABEL = 'class';
-/** Most installers in a cluster. */
+/** Maximum number of installers in a cluster. */
 export const INSTALLERS_MAX = 8;
 /** Longest time in ms for which unknown machines get an installer. */
 export const DISCOVERY_MS_MAX = 7 * 86_400_000;

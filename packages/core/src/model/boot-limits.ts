@@ -1,4 +1,4 @@
-/** Choices and limits of VMs that boot their own system. n3xctl reads them without loading a schema. */
+/** Choices and limits of image-based VMs. n3xctl reads them without loading a schema. */
 
 /** Kinds of firmware. */
 export const FIRMWARES = ['uefi', 'secure', 'bios'] as const;
@@ -17,7 +17,7 @@ export const CDROMS = 2;
 /** Reasons in the status of a running VM whose drives do not have the images of its spec. */
 export const CHANGING_CDROM = 'ChangingCdrom';
 export const CDROM_FAILED = 'CdromFailed';
-/** Most characters of user-data. */
+/** Maximum length of user-data. */
 export const USER_DATA_MAX = 65_536;
 /** The time that a whole system gets unless its user names another. Home Assistant OS allows itself 420 s to shut down. */
 export const SYSTEM_TIMEOUTS = { readyTimeoutSeconds: 300, stopTimeoutSeconds: 480 } as const;

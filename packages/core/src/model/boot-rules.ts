@@ -1,4 +1,4 @@
-/** Which settings go with a VM that boots its own system, and which need one. */
+/** Which settings go with an image-based VM, and which need one. */
 import type { Boot } from './boot.ts';
 import { DISK_PORTS, EFI_VOLUME, isMachineVolume, machineVolumes, TPM_VOLUME } from './boot-limits.ts';
 import { chipsetOf } from './qemu.ts';

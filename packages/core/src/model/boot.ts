@@ -1,4 +1,4 @@
-/** The machine of a VM that boots its own system from a disk, a CD-ROM or the network. Nix builds nothing for it. */
+/** The machine of an image-based VM, which boots from a disk, a CD-ROM or the network. Nix builds nothing for it. */
 import { z } from 'zod';
 import {
   BOOT_DEVICES,
@@ -27,7 +27,7 @@ export const diskBusSchema = z.enum(DISK_BUSES);
 /** A machine type of QEMU with its version. */
 export const machineTypeSchema = z.string().regex(/^pc-(?:q35|i440fx)-\d{1,2}\.\d{1,2}$/);
 
-/** The machine of a VM that boots its own system. */
+/** The machine of an image-based VM. */
 export const bootSchema = z.strictObject({
   /** `secure`: UEFI with Secure Boot and Microsoft's keys. */
   firmware: z.enum(FIRMWARES).default('uefi'),
@@ -57,7 +57,7 @@ export const bootSchema = z.strictObject({
   /** Given to cloud-init as it is. */
   userData: z.string().min(1).max(USER_DATA_MAX).optional(),
 });
-/** The machine of a VM that boots its own system. */
+/** The machine of an image-based VM. */
 export type Boot = z.infer<typeof bootSchema>;
 
 /** What makes a machine the same one for its guest. It stays through moves, and backups carry it. */

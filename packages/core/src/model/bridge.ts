@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { nameSchema } from './names.ts';
 import type { LinkProblem } from './trunk.ts';
 
-/** Most bridges that a host reports. */
+/** Maximum number of bridges that a host reports. */
 export const BRIDGES_MAX = 256;
 
 /** The name of such a bridge. */
@@ -34,7 +34,7 @@ export function vlansOf({ vlan, trunk = [] }: BridgeVlans): number[] {
   return vlan === undefined ? [...trunk] : [vlan, ...trunk];
 }
 
-/** Most networks that a host reports as blocked. */
+/** Maximum number of networks that a host reports as blocked. */
 export const BLOCKED_NETWORKS_MAX = 64;
 
 /** A network whose VLANs do not pass through a host's bridge. */

@@ -7,7 +7,7 @@ import { machineTypeSchema } from './boot.ts';
 import { flakeRefSchema } from './names.ts';
 import { since } from './since.ts';
 
-/** Most flake references of one VM: its modules, nixpkgs and microvm.nix. */
+/** Maximum number of flake references of one VM: its modules, nixpkgs and microvm.nix. */
 export const PINS_MAX = 18;
 
 /** The sources that every inline VM needs. */
@@ -45,7 +45,7 @@ const fields = {
   pins: z.array(pinSchema).max(PINS_MAX),
   /** Of a guest that n3x describes. Its later builds keep it. */
   stateVersion: since(6, 'omit', stateVersionSchema.optional()),
-  /** Of a VM that boots its own system. Its later builds keep it. */
+  /** Of an image-based VM. Its later builds keep it. */
   machineType: since(6, 'omit', machineTypeSchema.optional()),
   /** Hash of the flake of its template, if it was made from one. VMs with the same hash can use that template. */
   template: since(

@@ -3,11 +3,11 @@ import { z } from 'zod';
 import { nameSchema } from './names.ts';
 import { warningSchema } from './warning.ts';
 
-/** Most channels of a cluster. */
+/** Maximum number of channels of a cluster. */
 export const CHANNELS_MAX = 8;
-/** Most open warnings of a channel, and most notices in its queue. */
+/** Maximum number of open warnings of a channel, and of notices in its queue. */
 export const NOTICES_MAX = 256;
-/** Most characters of a stored message. */
+/** Maximum length of a stored message. */
 export const NOTICE_TEXT_MAX = 300;
 
 const fileSchema = z

@@ -72,7 +72,7 @@ export const recoverySchema = z.strictObject({
 /** A recovery: the cluster continued under a new id. */
 export type Recovery = z.infer<typeof recoverySchema>;
 
-/** Most recoveries that are kept. The oldest is dropped first. */
+/** Maximum number of recoveries that are kept. The oldest is dropped first. */
 export const RECOVERIES_MAX = 64;
 
 /** A host that has left or was removed. The key of a compromised one cannot join again. */
@@ -85,7 +85,7 @@ export const formerHostSchema = z.strictObject({
 /** A host that has left or was removed. */
 export type FormerHost = z.infer<typeof formerHostSchema>;
 
-/** Most former hosts that are kept. Compromised ones are dropped last. */
+/** Maximum number of former hosts that are kept. Compromised ones are dropped last. */
 export const FORMER_HOSTS_MAX = 64;
 
 /** The cluster. It has exactly one record. */

@@ -21,7 +21,7 @@ export function isFirstKind(kind: unknown): boolean {
   return kind === 'network' || kind === 'project' || kind === 'vm' || kind === 'vmset';
 }
 
-/** Most objects in the files of one collection. */
+/** Maximum number of objects in the files of one collection. */
 export const DECLARED_MAX = 1000;
 
 /** Name of a collection. Each project has its own names, as for VMs. */

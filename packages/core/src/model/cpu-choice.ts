@@ -25,7 +25,7 @@ export const CET = ['cet-ibt', 'cet-ss'];
 
 /** The properties with a value that a user may set. */
 export const CPU_SETTING = /^(?:level=[1-9]\d?|kvm=off|hv-vendor-id=[A-Za-z0-9]{1,12})$/;
-/** Most parts after the model. */
+/** Maximum number of parts after the model. */
 export const CPU_PARTS_MAX = 32;
 
 /** The parts of a choice. */

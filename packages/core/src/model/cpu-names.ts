@@ -6,9 +6,9 @@
 /** A stored set of names. */
 export type PackedNames = string;
 
-/** Most characters of a stored set. */
+/** Maximum length of a stored set. */
 export const PACKED_MAX = 4096;
-/** Most sets that stay unpacked. A cluster has few kinds of hosts. */
+/** Maximum number of sets that stay unpacked. A cluster has few kinds of hosts. */
 const REMEMBERED = 256;
 
 /** The names in a text, separated by white space. */
@@ -97,7 +97,7 @@ export const CPU_MODELS = new Dictionary(`
   kvm64-v1 n270 n270-v1 pentium pentium-v1 pentium2 pentium2-v1 pentium3 pentium3-v1 phenom phenom-v1 qemu32 qemu32-v1
   qemu64 qemu64-v1`);
 
-/** The interfaces of Hyper-V that a guest may get. Others are for debugging, or prevent a live move. */
+/** The interfaces of Hyper-V that a guest may get. Others are for debugging, or prevent a live migration. */
 export const ENLIGHTENMENTS = new Dictionary(`
   hv-relaxed hv-vapic hv-spinlocks hv-time hv-vpindex hv-synic hv-stimer hv-ipi hv-runtime hv-tlbflush hv-tlbflush-ext
   hv-frequencies hv-stimer-direct hv-xmm-input hv-evmcs hv-reset hv-avic hv-emsr-bitmap hv-tlbflush-direct`);

@@ -5,13 +5,13 @@ import { nameSchema } from './names.ts';
 import { since } from './since.ts';
 import { projectNameSchema, vmNameSchema } from './vm-name.ts';
 
-/** Most devices of a cluster. */
+/** Maximum number of devices of a cluster. */
 export const DEVICES_MAX = 256;
-/** Most hosts of one device, and most projects. */
+/** Maximum number of hosts of one device, and of projects. */
 export const DEVICE_HOSTS_MAX = 256;
-/** Most PCI devices of one VM. Each takes a slot of its machine. */
+/** Maximum number of PCI devices of one VM. Each takes a slot of its machine. */
 export const VM_PCI_MAX = 4;
-/** Most functions in one slot. */
+/** Maximum number of functions in one slot. */
 export const FUNCTIONS_MAX = 8;
 
 /** The name of a folder is its tag in virtiofs, which has 36 bytes. */

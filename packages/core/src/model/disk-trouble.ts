@@ -1,7 +1,7 @@
 /** What a host reports about a disk whose SMART data shows a problem. */
 import { z } from 'zod';
 
-/** Most disks that a host reports. */
+/** Maximum number of disks that a host reports. */
 export const TROUBLED_DISKS_MAX = 16;
 
 /** A disk with a problem. */

@@ -4,7 +4,7 @@ import { z } from 'zod';
 /** The first command format in which hosts compare their states. */
 export const COMPARED_SINCE = 7;
 
-/** Most witnesses that are recorded. */
+/** Maximum number of witnesses that are recorded. */
 export const WITNESSES_MAX = 64;
 
 /** The servers that had the state of the majority. Empty if no state had a majority. */

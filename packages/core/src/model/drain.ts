@@ -9,7 +9,7 @@ export const drainModeSchema = z.enum(['drain', 'evacuate']);
 /** How a host is emptied. */
 export type DrainMode = z.infer<typeof drainModeSchema>;
 
-/** Most VMs that may leave one host at the same time. */
+/** Maximum number of VMs that may leave one host at the same time. */
 export const DRAIN_PARALLEL_MAX = 256;
 /** Default for the number of VMs that leave a host at the same time. */
 export const DRAIN_PARALLEL = 4;

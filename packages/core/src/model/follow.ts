@@ -14,22 +14,22 @@ import { allocationSchema, vmSpecSchema } from './vm.ts';
 import { vmNameSchema } from './vm-name.ts';
 import { openingSchema, windowSchema } from './window.ts';
 
-/** Most follows of a cluster. */
+/** Maximum number of follows of a cluster. */
 export const FOLLOWS_MAX = 16;
-/** Most collections of one follow. */
+/** Maximum number of collections of one follow. */
 export const FOLLOWED_COLLECTIONS_MAX = 32;
-/** Most objects that one commit declares, and most that it changes or deletes. */
+/** Maximum number of objects that one commit declares, and of those that it changes or deletes. */
 export const FOLLOWED_OBJECTS_MAX = 2 * DECLARED_MAX;
-/** Most characters of the declarations that one commit changes. */
+/** Maximum length of the declarations that one commit changes. */
 export const CHANGE_LENGTH_MAX = 768 * 1024;
-/** Most past commits that a follow lists. */
+/** Maximum number of past commits that a follow lists. */
 export const OUTCOMES_MAX = 10;
-/** Most characters of a message. */
+/** Maximum length of a message. */
 export const FOLLOW_TEXT_MAX = 1024;
-/** Most characters of the subject of a commit. */
+/** Maximum length of the subject of a commit. */
 export const SUBJECT_MAX = 100;
 
-/** Most notes that a follow keeps of one commit. */
+/** Maximum number of notes that a follow keeps of one commit. */
 export const FOLLOW_NOTES_MAX = 32;
 /** The first command format in which follows build guests ahead, spare the unwell, retry and catch up. */
 export const UNATTENDED_SINCE = 8;

@@ -3,7 +3,7 @@
 import { moveOf } from './move.ts';
 import { type Vm, vmVolumes } from './vm.ts';
 
-/** Reason in the status of a VM that the dead-man's switch has frozen. */
+/** Reason in the status of a VM that the fencing watchdog has frozen. */
 export const FROZEN = 'Frozen';
 
 /** What a frozen process depends on, as text. */

@@ -1,4 +1,4 @@
-/** The ssh keys of a guest that boots its own system. They are on its disk, so a change of the spec alone removes none. */
+/** The ssh keys of an image-based guest. They are on its disk, so a change of the spec alone removes none. */
 import { sshKeyIdentity } from './ssh-key.ts';
 import type { VmSpec } from './vm.ts';
 

@@ -1,5 +1,5 @@
 /**
- * The revision of a VM's virtual hardware. A live move needs the same devices on both hosts, and guests notice new ones.
+ * The revision of a VM's virtual hardware. A live migration needs the same devices on both hosts, and guests notice new ones.
  * So **a released revision never changes**. docs/guides/hardware.md lists the devices of each.
  */
 
@@ -9,7 +9,7 @@ export const FIRST_HARDWARE = 1;
 export const NEWEST_HARDWARE = 3;
 /** The first revision with a panic device. It needs command format 8. */
 export const PANIC_HARDWARE = 3;
-/** Most queues of one network card. */
+/** Maximum number of queues of one network card. */
 export const NET_QUEUES_MAX = 64;
 /** Highest limit on the data of a VM's volumes, in MiB per second. */
 export const DISK_RATE_MAX = 1_048_576;

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { nixSystemSchema } from './names.ts';
 
-/** Most disks and network cards of a machine, and most labels and pools of a disk. */
+/** Maximum number of disks and network cards of a machine, and of labels and pools of a disk. */
 export const HARDWARE_PARTS_MAX = 64;
 
 const text = z.string().regex(/^[ -~]{0,96}$/);

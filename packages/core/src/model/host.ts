@@ -24,7 +24,7 @@ import { SHORTAGES_MAX, shortageSchema } from './space.ts';
 import { trunkSchema } from './trunk.ts';
 import { vcpuFactor } from './vcpu-factor.ts';
 
-/** Most microVMs, and most volumes, that a host names in `unrecorded`. */
+/** Maximum number of microVMs, and of volumes, that a host names in `unrecorded`. */
 export const UNRECORDED_MAX = 64;
 /** Maximum number of names in `setAside`. */
 export const SET_ASIDE_MAX = 32;
@@ -51,7 +51,7 @@ export const hostFactsSchema = z.strictObject({
   n3xVersion: z.string().max(32),
   /** Command formats that this build can apply: lowest and highest. */
   commandFormats: z.tuple([z.int(), z.int()]),
-  /** Whether its dead-man's switch could be armed, and how or why not. Absent before the first attempt. */
+  /** Whether its fencing watchdog could be armed, and how or why not. Absent before the first attempt. */
   fence: z.strictObject({ works: z.boolean(), message: z.string().max(256) }).optional(),
   /** Set if the kernel's watchdog backs its fence up; see `kernel-watchdog.ts`. */
   resetSeconds: since(8, 'omit', z.int().min(1).max(600).optional()),
@@ -89,9 +89,9 @@ export const hostFactsSchema = z.strictObject({
   policyLanguage: since(4, 'omit', z.int().optional()),
   /** Its `nix.nixpkgs` and `nix.microvm`. */
   sources: since(6, 'omit', sourceRefsSchema.optional()),
-  /** Absent if it cannot run VMs that boot their own system. */
+  /** Absent if it cannot run image-based VMs. */
   qemu: since(6, 'omit', qemuFactsSchema.optional()),
-  /** Absent if it cannot take part in live moves. */
+  /** Absent if it cannot take part in live migrations. */
   processor: since(6, 'omit', processorSchema.optional()),
   /** Whether its guests can get a vsock device. */
   vsock: since(7, 'omit', z.boolean().optional()),

@@ -9,11 +9,11 @@ import { momentSchema } from './snapshot.ts';
 import { projectOf, qualifiedName, vmNameSchema } from './vm-name.ts';
 import { snapshotIdSchema, volumeUidSchema } from './volume.ts';
 
-/** Most images of one project. */
+/** Maximum number of images of one project. */
 export const IMAGES_MAX = 256;
 /** Number of hosts that keep an image even if no VM needs it there. */
 export const IMAGE_HOLDERS = 3;
-/** Most hosts that try a download. */
+/** Maximum number of hosts that try a download. */
 export const DOWNLOADERS_MAX = 3;
 
 /** Unique id of an image: `i`, the Raft index that added it, and its number at that index. */

@@ -7,7 +7,7 @@ import { flakeRefSchema, nameSchema, nixSystemSchema } from './names.ts';
 import { systemPathSchema } from './rollout-host.ts';
 import { vmNameSchema } from './vm-name.ts';
 
-/** Most installs in a cluster. One ends when its host joins. */
+/** Maximum number of installs in a cluster. One ends when its host joins. */
 export const INSTALLS_MAX = 256;
 /** Time in ms after which a silent installer counts as gone. */
 export const INSTALLER_SILENCE_MS = 60_000;

@@ -11,7 +11,7 @@ export interface LeaseTiming {
   readonly ttlMs: number;
   /** Largest relative error of any host's clock rate. */
   readonly clockError: number;
-  /** Time in ms that a host reserves for stopping its fenced VMs once its dead-man's switch fires. */
+  /** Time in ms that a host reserves for stopping its fenced VMs once its fencing watchdog fires. */
   readonly fenceMarginMs: number;
 }
 
@@ -34,7 +34,7 @@ export function leaseTimingOf(settings: ClusterSettings | undefined): LeaseTimin
   };
 }
 
-/** Time in ms after a host sends a renewal at which its dead-man's switch fires, on the host's clock. */
+/** Time in ms after a host sends a renewal at which its fencing watchdog fires, on the host's clock. */
 export function holderLimitMs({ ttlMs, clockError, fenceMarginMs }: LeaseTiming): number {
   return Math.floor(ttlMs * (1 - clockError)) - fenceMarginMs - CLOCK_STEP_MS;
 }

@@ -1,4 +1,4 @@
-/** Live moves in words. n3xctl and the page use this, so it loads no schemas. */
+/** Live migrations in words. n3xctl and the page use this, so it loads no schemas. */
 
 import type { Move } from './move.ts';
 import { roughSizeMib } from './quantity.ts';

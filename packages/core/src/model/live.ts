@@ -1,4 +1,4 @@
-/** What the log knows of live moves. docs/internals/decisions/live-migration.md has the protocol. */
+/** What the log knows of live migrations. docs/internals/decisions/live-migration.md has the protocol. */
 
 import { z } from 'zod';
 import { PACKED_MAX } from './cpu-names.ts';
@@ -70,21 +70,21 @@ export const moveModeSchema = z.enum(['live', 'cold']);
 /** What a user may ask of a move. Without a way, it is live where that is possible. */
 export const MOVE_WISHES = {
   way: since(6, 'refuse', since(6, 'omit', moveModeSchema.optional(), ['cold']), ['live']),
-  /** Limits a live move. */
+  /** Limits a live migration. */
   mibPerSecond: since(6, 'omit', z.int().min(1).max(1_048_576).optional()),
 } as const;
 
-/** How far a live move is. Both figures may grow while the guest writes. */
+/** How far a live migration is. Both figures may grow while the guest writes. */
 export const liveProgressSchema = z.strictObject({
   part: z.enum(['disks', 'memory']),
   doneMib: z.int().min(0),
   totalMib: z.int().min(0),
 });
-/** How far a live move is. */
+/** How far a live migration is. */
 export type LiveProgress = z.infer<typeof liveProgressSchema>;
 
 /** The part of a move that makes it live. */
-export const liveMoveSchema = z.strictObject({
+export const liveMigrationSchema = z.strictObject({
   /** Set when it must not become a cold move. */
   only: z.literal(true).optional(),
   mibPerSecond: MOVE_WISHES.mibPerSecond,

@@ -9,11 +9,11 @@ import { z } from 'zod';
 import { LOCK_TTL_MS_RANGE } from './lock-timing.ts';
 import { nameSchema } from './names.ts';
 
-/** Most locks at the same time. */
+/** Maximum number of locks at the same time. */
 export const LOCK_LIMIT = 4096;
-/** Most slots of a lock. */
+/** Maximum number of slots of a lock. */
 export const LOCK_SLOTS_MAX = 128;
-/** Most clients that may wait for a lock. */
+/** Maximum number of clients that may wait for a lock. */
 export const LOCK_WAITERS_MAX = 128;
 
 /** Name of a holder. The client chooses it and uses it in all requests about one claim. */

@@ -32,7 +32,7 @@ export const FIRST_MINOR = 2000;
 /** Time in ms from one comparison of two images to the next, and after one that has found a difference. */
 export const COMPARE_MS = { usual: 7 * 86_400_000, afterDifference: 86_400_000 } as const;
 
-/** Most replaced peers of a mirror that still have an image. */
+/** Maximum number of replaced peers of a mirror that still have an image. */
 export const FORMER_PEERS_MAX = 8;
 
 /** The part of a mirror that belongs to its volume. Placement needs nothing else. */
@@ -103,7 +103,7 @@ export const mirrorSchema = z.strictObject({
   isBegun: z.literal(true).optional(),
   /** The opening that may write. A VM starts only after this is recorded. */
   opened: openingSchema.optional(),
-  /** The opening of the last receiver of a live move. It counts only while that move streams. */
+  /** The opening of the last receiver of a live migration. It counts only while that move streams. */
   incoming: openingSchema.optional(),
   /** Ceph: the client of the host that has handed the VM over. Each later opening shuts it out. */
   formerClient: cephClientSchema.optional(),

@@ -3,7 +3,7 @@
  * ends only when that host confirms this. So a move never runs a VM twice. `live.ts` has moves without a stop.
  */
 import { z } from 'zod';
-import { liveMoveSchema } from './live.ts';
+import { liveMigrationSchema } from './live.ts';
 import { vmNameSchema } from './vm-name.ts';
 import { weighingSchema } from './weighing.ts';
 
@@ -15,7 +15,7 @@ export type MoveCause = z.infer<typeof moveCauseSchema>;
 /**
  * Progress of a move. `prepare`: the VM still runs, and the target reserves room and builds it. `leave`: its host stops
  * and removes it. `copy`: only its volumes are left on the host, and the target copies them. After that the target has
- * the VM. A live move goes from `prepare` to `stream`: the VM still runs, and the target receives its volumes and memory.
+ * the VM. A live migration goes from `prepare` to `stream`: the VM still runs, and the target receives its volumes and memory.
  */
 export const moveStepSchema = z.enum(['prepare', 'leave', 'copy', 'stream']);
 /** Progress of a move. */
@@ -40,8 +40,8 @@ export const movingSchema = z.discriminatedUnion('cause', [
     weighing: weighingSchema.optional(),
     /** Bytes of its volumes that the target has copied, as last reported. Absent before the first report. */
     copiedBytes: z.int().min(0).optional(),
-    /** Set while it is a live move. */
-    live: liveMoveSchema.optional(),
+    /** Set while it is a live migration. */
+    live: liveMigrationSchema.optional(),
     /** Why a running VM does not move live, unless its user wanted that. */
     whyCold: z.string().max(256).optional(),
   }),
@@ -58,13 +58,13 @@ export const moveFailureSchema = z.strictObject({
   message: z.string().max(256),
   /** Wall clock of the failure. Drains and plans leave the VM alone for a while after it. */
   atMs: z.number(),
-  /** For a live move: the index at which it began. */
+  /** For a live migration: the index at which it began. */
   liveIndex: z.int().min(1).optional(),
   /** Set if its target no longer fitted. That is no failure of the transfer, so a drain may try again live. */
   isUnfit: z.literal(true).optional(),
 });
 
-/** Most VMs that move together. */
+/** Maximum number of VMs that move together. */
 export const TOGETHER_MAX = 16;
 
 /** Time in ms after a failed move during which only a user may move the VM again. */
@@ -95,7 +95,7 @@ export function streamOf(vm: MayMove): Move | undefined {
   return move?.step === 'stream' ? move : undefined;
 }
 
-/** Whether a drain must leave a VM alone after this failure. After a live move, it tries a cold one immediately. */
+/** Whether a drain must leave a VM alone after this failure. After a live migration, it tries a cold one immediately. */
 export function delaysDrain({ atMs, liveIndex }: z.infer<typeof moveFailureSchema>, wallMs: number): boolean {
   return liveIndex === undefined && wallMs >= atMs && wallMs < atMs + MOVE_RETRY_MS;
 }

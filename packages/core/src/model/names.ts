@@ -30,7 +30,7 @@ export const labelValueSchema = z
     'a label value is at most 63 characters from A-Z a-z 0-9 . _ -',
   );
 
-/** Most labels of one object. */
+/** Maximum number of labels of one object. */
 export const LABELS_MAX = 32;
 
 /** Labels by key; at most {@link LABELS_MAX}. */
@@ -46,7 +46,7 @@ export const labelChangesSchema = z
   .record(labelKeySchema, labelValueSchema.nullable())
   .refine((changes) => Object.keys(changes).length <= LABELS_MAX, `at most ${LABELS_MAX} labels`);
 
-/** Most annotations of one object. */
+/** Maximum number of annotations of one object. */
 export const ANNOTATIONS_MAX = 64;
 /** Longest value of an annotation, in UTF-16 units. */
 export const ANNOTATION_VALUE_MAX = 4096;

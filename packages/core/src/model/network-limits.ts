@@ -6,7 +6,7 @@ export const VXLAN_MAX = 2 ** 24 - 1;
 export const VLAN_MAX = 4094;
 /** On a bridge, this VLAN stands for the frames without a tag, as on most switches. */
 export const UNTAGGED_VLAN = 1;
-/** Most tagged VLANs of a network that is a trunk. */
+/** Maximum number of tagged VLANs of a network that is a trunk. */
 export const TAGGED_VLANS_MAX = 64;
 /** Bytes that a VXLAN adds to each packet, by the IP version between hosts. */
 export const VXLAN_BYTES = { ipv4: 50, ipv6: 70 } as const;

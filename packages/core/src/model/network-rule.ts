@@ -6,7 +6,7 @@ import { since } from './since.ts';
 import type { Vm } from './vm.ts';
 import { projectOf, vmNameSchema } from './vm-name.ts';
 
-/** Most rules of a network, and most ports of one rule. */
+/** Maximum number of rules of a network, and of ports of one rule. */
 export const RULES_MAX = 64;
 const PORTS_MAX = 16;
 

@@ -30,7 +30,7 @@ import { vmNameSchema } from './vm-name.ts';
 /** The name of a link profile. Earlier formats know only the built-in ones. */
 export const shapeNameSchema = since(6, 'refuse', nameSchema, (name) => !SHAPES.some((one) => one === name));
 
-/** Most networks of a cluster. */
+/** Maximum number of networks of a cluster. */
 export const NETWORK_LIMIT = 1024;
 /** Longest hold time of a released address, in s: 30 days. */
 export const HOLD_SECONDS_MAX = 30 * 86_400;

@@ -39,7 +39,7 @@ export type Domain = z.infer<typeof domainSchema>;
 /** A capability of a host. */
 export const featureSchema = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,31}$/, 'a feature is a word like kvm');
 
-/** Most rules of one kind per VM. */
+/** Maximum number of rules of one kind per VM. */
 export const RULES_MAX = 16;
 
 const weight = z.int().min(1).max(1000);

@@ -10,7 +10,7 @@ import { DEFAULT_POOL } from './volume.ts';
 /** Factor by which a pool may be overcommitted. Images are sparse. */
 export const poolOvercommitSchema = z.number().min(0.1).max(100);
 
-/** Most pools of a host. */
+/** Maximum number of pools of a host. */
 export const POOLS_MAX = 16;
 
 /** Settings of a pool from the host's configuration file. */

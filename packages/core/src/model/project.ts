@@ -23,7 +23,7 @@ export type QuotaResource = (typeof QUOTA_RESOURCES)[number];
 /** An amount of each resource. */
 export type Amounts = Readonly<Record<QuotaResource, number>>;
 
-/** Most projects of a cluster. */
+/** Maximum number of projects of a cluster. */
 export const PROJECTS_MAX = 1024;
 
 const amountSchema = z.int().min(0).max(Number.MAX_SAFE_INTEGER);
@@ -33,7 +33,7 @@ export const quotaSchema = z
   .strictObject({
     /** Amount that other projects' VMs can never take from this project's running VMs. */
     guaranteed: amountSchema.optional(),
-    /** Most that the project may use, whether its VMs run or not. */
+    /** The maximum that the project may use, whether its VMs run or not. */
     maximum: amountSchema.optional(),
   })
   .refine(
@@ -71,7 +71,7 @@ export const quotaChangesSchema = z.strictObject({
 /** Changes of quotas. */
 export type QuotaChanges = z.infer<typeof quotaChangesSchema>;
 
-/** Most sources, most networks and most images that a project approves. */
+/** Maximum number of sources, of networks and of images that a project approves. */
 export const APPROVED_MAX = 64;
 
 const sourceSchema = z.string().refine((text) => {

@@ -11,7 +11,7 @@ export const intervalSecondsSchema = z
   .min(INTERVAL_MIN_SECONDS)
   .max(366 * 86_400);
 
-/** Most other hosts that hold replicas of one VM. */
+/** Maximum number of other hosts that hold replicas of one VM. */
 export const REPLICAS_MAX = 4;
 
 /** Number of other hosts that hold a replica. */
@@ -23,7 +23,7 @@ export const maxLossSecondsSchema = z
   .min(3 * INTERVAL_MIN_SECONDS)
   .max(366 * 86_400);
 
-/** Most hosts that a VM remembers as too full for its replicas. */
+/** Maximum number of hosts that a VM remembers as too full for its replicas. */
 export const FULL_HOSTS_MAX = 16;
 
 /** The hosts that get the replicas of a VM. */

@@ -1,4 +1,4 @@
-/** What a host has for VMs that boot their own system, and which machine type such a VM gets. */
+/** What a host has for image-based VMs, and which machine type such a VM gets. */
 import { z } from 'zod';
 import type { Boot, BootIdentity } from './boot.ts';
 import { FIRMWARES } from './boot-limits.ts';

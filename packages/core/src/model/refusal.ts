@@ -1,7 +1,7 @@
 /** Work of n3x itself that the state machine keeps refusing. */
 import { z } from 'zod';
 
-/** Most characters of each text. */
+/** Maximum length of each text. */
 export const REFUSAL_TEXT_MAX = 512;
 
 /** A lasting refusal, with its error. */

@@ -10,7 +10,7 @@ import { since } from './since.ts';
 /** How many past revisions are kept of one VM, and of one set. */
 export const REVISIONS_MAX = 5;
 
-/** Most taps of a guest that matter. */
+/** Maximum number of taps of a guest that matter. */
 const TAPS_MAX = 8;
 /** A tap of a guest, as its configuration has it. */
 export const evaluatedTapSchema = z.strictObject({

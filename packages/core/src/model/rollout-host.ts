@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { nameSchema } from './names.ts';
 import { vmNameSchema } from './vm-name.ts';
 
-/** Most VMs of one host that a rollout follows. */
+/** Maximum number of VMs of one host that a rollout follows. */
 export const ROLLOUT_VMS_MAX = 1024;
 
 /** A store path of a NixOS system. */

@@ -7,11 +7,11 @@ import { argvSchema } from './argv.ts';
 import { lockSlotsSchema } from './lock.ts';
 import { flakeRefSchema, isLocalFlake, nameSchema } from './names.ts';
 
-/** Most hosts of one rollout. */
+/** Maximum number of hosts of one rollout. */
 export const ROLLOUT_HOSTS_MAX = 1024;
-/** Most rollouts that are stored. The oldest finished one is dropped for a new one. */
+/** Maximum number of rollouts that are stored. The oldest finished one is dropped for a new one. */
 export const ROLLOUTS_MAX = 32;
-/** Most health checks of one rollout. */
+/** Maximum number of health checks of one rollout. */
 export const ROLLOUT_CHECKS_MAX = 32;
 
 /** A check that a host must pass on its new system. */
@@ -60,7 +60,7 @@ export const rolloutSpecSchema = z.strictObject({
   action: z.enum(['switch', 'test', 'reboot']),
   /** This many hosts go first. The others follow when these have stayed well for the soak time. */
   canary: z.int().min(0).max(ROLLOUT_HOSTS_MAX),
-  /** Most hosts that are away from service for it at the same time. */
+  /** Maximum number of hosts that are away from service for it at the same time. */
   maxUnavailable: hostShareSchema,
   /** Time that an updated host must stay well before it counts as available, in seconds. */
   soakSeconds: z.int().min(0).max(604_800),
@@ -132,7 +132,7 @@ export function goesOn({ state }: Pick<Rollout, 'state'>): boolean {
   return state === 'running' || state === 'returning';
 }
 
-/** Most hosts that a rollout over `total` hosts may take at the same time. At least one. */
+/** Maximum number of hosts that a rollout over `total` hosts may take at the same time. At least one. */
 export function shareOf(share: HostShare, total: number): number {
   if (typeof share === 'number') return share;
   return Math.max(1, Math.floor((total * Number.parseInt(share, 10)) / 100));

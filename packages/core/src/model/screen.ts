@@ -2,7 +2,7 @@
 import { N3xError } from '../base/errors.ts';
 import type { Vm } from './vm.ts';
 
-/** Whether a VM has a screen: it boots its own system. */
+/** Only image-based VMs have a screen. */
 export function hasScreen({ source }: Vm['spec']): boolean {
   return source.kind === 'inline' && source.boot !== undefined;
 }

@@ -2,11 +2,11 @@
 
 /** Largest value, in bytes. */
 export const SECRET_BYTES_MAX = 65_536;
-/** Most secrets of one VM. */
+/** Maximum number of secrets of one VM. */
 export const VM_SECRETS_MAX = 16;
-/** Most secrets of one project. */
+/** Maximum number of secrets of one project. */
 export const PROJECT_SECRETS_MAX = 256;
-/** Most secrets of a cluster. */
+/** Maximum number of secrets of a cluster. */
 export const SECRETS_MAX = 1024;
 
 /** Why a value of this size is refused; undefined when it is fine. */

@@ -7,12 +7,12 @@ import { vmNameSchema } from './vm-name.ts';
 
 /** Stands for the recovery key, or for the key of a backup target, in the place of a host id. */
 export const RECOVERY = 0;
-/** Most seal keys that a host holds at the same time. */
+/** Maximum number of seal keys that a host holds at the same time. */
 export const SEAL_KEYS_MAX = 4;
-/** Most removed hosts that a secret names. */
+/** Maximum number of removed hosts that a secret names. */
 export const EXPOSED_BY_MAX = 16;
 
-/** Most hosts that get a secret by name. */
+/** Maximum number of hosts that get a secret by name. */
 export const SECRET_HOSTS_MAX = 256;
 
 /** The public half of an X25519 key of age (https://age-encryption.org/v1). */

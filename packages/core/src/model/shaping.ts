@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { PROFILE_NUMBERS } from './link-profile.ts';
 import { nameSchema } from './names.ts';
 
-/** Most profiles that users may create. */
+/** Maximum number of profiles that users may create. */
 export const PROFILES_MAX = 64;
 
 const ms = z.number().min(0).max(4_000);

@@ -7,7 +7,7 @@ import { nameSchema } from './names.ts';
 import { vmNameSchema } from './vm-name.ts';
 import { fileSystemSchema, snapshotIdSchema, volumeSizeSchema, volumeUidSchema } from './volume.ts';
 
-/** Most snapshots of one volume, not counting replicas. */
+/** Maximum number of snapshots of one volume, not counting replicas. */
 export const SNAPSHOTS_MAX = 256;
 
 /** Why a snapshot exists. That decides who deletes it: a user, its retention, a newer replica, its move, backup, clone or image. */

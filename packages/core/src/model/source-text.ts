@@ -48,7 +48,7 @@ interface ConfiguredHost {
   readonly facts?: { readonly sources?: SourceRefs | undefined } | null | undefined;
 }
 
-/** Most hosts that a note names. */
+/** Maximum number of hosts that a note names. */
 const HOSTS_NAMED = 5;
 
 /** Says which hosts are configured with another source than the cluster's, as after a rollout. Undefined if none is. */

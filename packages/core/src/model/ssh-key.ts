@@ -4,9 +4,9 @@ const TYPES =
 /** A public key on one line, without options. */
 export const SSH_KEY = new RegExp(`^(${TYPES}) ([A-Za-z0-9+/]{32,}={0,2})(?: ([^\\p{Cc}]*))?$`, 'u');
 
-/** Most keys that may log in to one guest. */
+/** Maximum number of keys that may log in to one guest. */
 export const SSH_KEYS_MAX = 32;
-/** Most removed keys that a VM remembers. The guest's own record covers older ones. */
+/** Maximum number of removed keys that a VM remembers. The guest's own record covers older ones. */
 export const REMOVED_KEYS_MAX = 2 * SSH_KEYS_MAX;
 
 /** A key without its comment, for comparing keys. Undefined for invalid input. */

@@ -3,7 +3,7 @@
  * successor. This file loads no schemas, so that clients can use it.
  */
 
-/** Most predecessors of one VM. */
+/** Maximum number of predecessors of one VM. */
 export const AFTER_MAX = 16;
 /** Default time in seconds for which a VM waits for its predecessors. */
 export const AFTER_TIMEOUT_SECONDS = 300;

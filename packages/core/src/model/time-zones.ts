@@ -1,7 +1,7 @@
 /** Converts between moments and the local times of a time zone. */
 
 const DAY_MS = 86_400_000;
-/** Most time zones whose formats are kept. */
+/** Maximum number of time zones whose formats are kept. */
 const FORMATS_MAX = 64;
 const formats = new Map<string, Intl.DateTimeFormat>();
 

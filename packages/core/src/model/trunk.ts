@@ -1,7 +1,7 @@
 /** The trunk of a host: the link that carries the VLANs of networks. */
 import { z } from 'zod';
 
-/** Most VLANs of other owners that a host reports. */
+/** Maximum number of VLANs of other owners that a host reports. */
 export const TRUNK_VLANS_MAX = 256;
 const linkNameSchema = z.string().max(15);
 

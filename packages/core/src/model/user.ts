@@ -4,15 +4,15 @@ import { SOCKET_PRINCIPAL } from './actor.ts';
 import { nameSchema } from './names.ts';
 import { grantSchema } from './role.ts';
 
-/** Most users of a cluster. */
+/** Maximum number of users of a cluster. */
 export const USERS_MAX = 10_000;
-/** Most grants of one user. */
+/** Maximum number of grants of one user. */
 export const GRANTS_MAX = 256;
-/** Most keys of a cluster. */
+/** Maximum number of keys of a cluster. */
 export const KEYS_MAX = 50_000;
-/** Most keys of one user. */
+/** Maximum number of keys of one user. */
 export const USER_KEYS_MAX = 128;
-/** Most policies of a cluster. */
+/** Maximum number of policies of a cluster. */
 export const POLICIES_MAX = 64;
 /** Longest text of a policy, in characters. */
 export const POLICY_LENGTH_MAX = 16_384;

@@ -40,7 +40,7 @@ export const allocatedAddressSchema = z.strictObject({
 /** Addresses of one interface. */
 export type AllocatedAddress = z.infer<typeof allocatedAddressSchema>;
 
-/** Most former addresses of one VM: all that its interfaces can have, twice. */
+/** Maximum number of former addresses of one VM: all that its interfaces can have, twice. */
 export const FORMER_ADDRESSES_MAX = 32;
 
 /** An address that an update has taken from a VM. */

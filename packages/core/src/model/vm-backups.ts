@@ -5,9 +5,9 @@ import { nameSchema } from './names.ts';
 import { vmNameSchema } from './vm-name.ts';
 import { snapshotIdSchema } from './volume.ts';
 
-/** Most backup targets of a cluster. */
+/** Maximum number of backup targets of a cluster. */
 export const TARGETS_MAX = 16;
-/** Most backup schedules of a project. */
+/** Maximum number of backup schedules of a project. */
 export const SCHEDULES_MAX = 32;
 
 /** The id of a backup, which is the id of its snapshot in restic. */

@@ -22,7 +22,7 @@ export const diskSettingFields = {
 /** The settings for all volumes of a VM. */
 export type DiskSettings = z.infer<z.ZodObject<typeof diskSettingFields>>;
 
-/** Most fallbacks that a host reports of one VM. */
+/** Maximum number of fallbacks that a host reports of one VM. */
 export const FALLBACKS_MAX = 8;
 
 /** What a process was started with. */

@@ -9,7 +9,7 @@ import { since } from './since.ts';
 import { type Vm, type VmSpec, vmSpecSchema } from './vm.ts';
 import { localName, vmNameSchema } from './vm-name.ts';
 
-/** Most VMs of one set. */
+/** Maximum number of VMs of one set. */
 export const REPLICAS_MAX = 256;
 
 /** Weight of the preference to run the VMs of a set on different hosts. */

@@ -50,7 +50,7 @@ export const volumeSchema = z.strictObject({
   bus: since(6, 'refuse', diskBusSchema.optional()),
 });
 
-/** Most volumes of one VM. */
+/** Maximum number of volumes of one VM. */
 export const VOLUMES_MAX = 16;
 
 /** A disk of the guest. */
@@ -99,7 +99,7 @@ export const interfaceSchema = z.discriminatedUnion('type', [
   }),
 ]);
 
-/** Most interfaces of one VM. */
+/** Maximum number of interfaces of one VM. */
 export const INTERFACES_MAX = 8;
 
 /** A network interface. */
@@ -187,7 +187,7 @@ export const inlineSourceSchema = z
     /** The revision of its virtual hardware. Default: the revision that the VM was created with. */
     hardware: hardwareRevisionSchema.optional(),
     ...diskSettingFields,
-    /** Set if the guest boots its own system. The volumes of its firmware and TPM are added if they are missing. */
+    /** Set for an image-based VM. The volumes of its firmware and TPM are added if they are missing. */
     boot: since(6, 'refuse', bootSchema.optional()),
   })
   .overwrite((source) => {
@@ -258,7 +258,7 @@ export function forwardsItself({ interfaces }: InlineSource): boolean {
   return interfaces.some(({ type }) => type === 'user');
 }
 
-/** The machine of a VM that boots its own system. Undefined if Nix builds its guest. */
+/** The machine of an image-based VM. Undefined if Nix builds its guest. */
 export function bootOf(source: InlineSource | { readonly kind: 'flake' }): InlineSource['boot'] {
   return source.kind === 'inline' ? source.boot : undefined;
 }

@@ -358,7 +358,7 @@ export const vmSchema = z.strictObject({
   stoppedOn: z.int().min(1).optional(),
   /** Why the last move failed; absent when it succeeded. */
   moveFailure: moveFailureSchema.optional(),
-  /** How its last live move ended. */
+  /** How its last live migration ended. */
   arrival: arrivalSchema.optional(),
   /**
    * Set while it is stopped because it needs more than its project's quotas allow. Says which quota, and by how much.
@@ -377,9 +377,9 @@ export const vmSchema = z.strictObject({
   stateVersion: stateVersionSchema.optional(),
   /** The hardware revision that it was created with; the first when absent. Its spec may name another. */
   hardware: hardwareRevisionSchema.optional(),
-  /** Of a VM that boots its own system. */
+  /** Of an image-based VM. */
   identity: bootIdentitySchema.optional(),
-  /** With its own system: its generation and `restarts` when its ssh keys last changed, and its former keys, oldest first. */
+  /** Of an image-based VM: its generation and `restarts` when its ssh keys last changed, and its former keys, oldest first. */
   keyChange: z
     .strictObject({ generation: z.int().min(1), restarts: z.int(), removed: z.array(z.string()).max(REMOVED_KEYS_MAX) })
     .optional(),

@@ -28,7 +28,7 @@ export const volumeSizeSchema = z
   .min(1)
   .max(64 * 1_048_576);
 
-/** Most volumes that one log entry can create, since their numbers have four digits. */
+/** Maximum number of volumes that one log entry can create, since their numbers have four digits. */
 export const NEW_VOLUMES_MAX = 10_000;
 
 /** Unique id of a volume: `v`, the Raft index that created it, and its number at that index. */

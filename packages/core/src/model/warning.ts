@@ -92,7 +92,7 @@ export const WARNING_CODES = {
 /** What is wrong. */
 export type WarningCode = keyof typeof WARNING_CODES;
 
-/** Most warnings with one code that are named. One more warning stands for the rest. */
+/** Maximum number of warnings with one code that are named. One more warning stands for the rest. */
 export const NAMED_MAX = 10;
 
 const kindSchema = z.enum([

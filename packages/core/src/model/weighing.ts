@@ -11,7 +11,7 @@ export const NEXT_BEST = 2;
 /** Longest text of one rule about one host. */
 export const RULE_TEXT_MAX = 160;
 
-/** Most parts of a score: the strategy, sixteen preferences of each of three kinds, and the cost. */
+/** Maximum number of parts of a score: the strategy, sixteen preferences of each of three kinds, and the cost. */
 export const PARTS_MAX = 50;
 
 /** The rules that excluded one host, each with its text. */

@@ -14,7 +14,7 @@ import { projectOf } from '../model/vm-name.ts';
 import type { VmSet } from '../model/vm-set.ts';
 import { specOf } from './vm-change.ts';
 
-/** Most things of one kind that a note names. */
+/** Maximum number of things of one kind that a note names. */
 const NAMED = 4;
 
 function listed(what: string, names: readonly string[]): string[] {

@@ -16,7 +16,7 @@ import { bootOf, type Vm } from '../model/vm.ts';
 import { projectOf } from '../model/vm-name.ts';
 import { scheduleGapNotes } from './backup-gaps.ts';
 
-/** Most VMs of a schedule that get a note. */
+/** Maximum number of VMs of a schedule that get a note. */
 const VMS_NAMED = 5;
 
 /** For a new target. */

@@ -6,7 +6,7 @@ import type { Note } from '../model/note.ts';
 import { labelPairs } from '../model/placement.ts';
 import { specOf } from './vm-change.ts';
 
-/** Most objects of one kind that a note names. */
+/** Maximum number of objects of one kind that a note names. */
 const NAMED = 5;
 
 function namesOf(objects: readonly { readonly name: string }[]): string {

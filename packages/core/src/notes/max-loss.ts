@@ -8,7 +8,7 @@ import { blocksReplicas, poolNames } from '../model/pool.ts';
 import type { VmSpec } from '../model/vm.ts';
 import { DEFAULT_POOL } from '../model/volume.ts';
 
-/** Most hosts that a message names. */
+/** Maximum number of hosts that a message names. */
 const HOSTS_NAMED = 3;
 
 /** Where the VM would get no replicas, and whether that is so on every host that it may get. */

@@ -17,7 +17,7 @@ import { isDisposable, isHostBound } from '../model/vm-data.ts';
 import { projectOf } from '../model/vm-name.ts';
 import { lineOf, type VmVolume } from '../model/volume.ts';
 
-/** Most labels or selectors that a note names. */
+/** Maximum number of labels or selectors that a note names. */
 const NAMED = 4;
 
 function labelsText(labels: readonly (readonly [string, string])[]): string {

@@ -7,7 +7,7 @@ import { labelPairs } from '../model/placement.ts';
 import type { VmSpec } from '../model/vm.ts';
 import { VM_LISTS } from '../model/vm-lists.ts';
 
-/** Most items that a note names. */
+/** Maximum number of items that a note names. */
 const NAMED = 4;
 /** These have their own note. */
 const TOLD_ELSEWHERE = ['device', 'share'];

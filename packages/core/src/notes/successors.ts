@@ -12,7 +12,7 @@ import type { VmVolume } from '../model/volume.ts';
 import { endedProtections } from './protections.ts';
 import { returningKeyNotes } from './vm-change.ts';
 
-/** Most commands or hosts that a note lists. */
+/** Maximum number of commands or hosts that a note lists. */
 const NAMED = 6;
 
 function placedOn(state: ClusterState, vm: Vm, hostId: number | undefined): Vm {

@@ -57,7 +57,7 @@ function hardwareOf({ source }: VmSpec): unknown {
   return [firmware, machine, nic, order, tpm, buses];
 }
 
-/** The changes that a guest with its own system gets late, in part, or never. */
+/** The changes that an image-based guest gets late, in part, or never. */
 function* ofOwnSystem(state: ClusterState, { kind, name }: Vm | VmSet, before: VmSpec, after: VmSpec): Generator<Note> {
   const old = bootOf(before.source);
   const next = bootOf(after.source);

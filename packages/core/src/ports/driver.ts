@@ -22,13 +22,13 @@ import type { Incoming, LiveAction, Transfer } from './live.ts';
 import type { Mark } from './mark.ts';
 import type { ObservedSwitch, SwitchAction } from './switch.ts';
 
-/** Most restart times that a driver keeps per VM. */
+/** Maximum number of restart times that a driver keeps per VM. */
 export const AGAIN_KEPT = 64;
 
 /** Reason of a build that the loop has cancelled. */
 export const CANCELLED = 'Cancelled';
 
-/** Reason of a start that came too late for its host's lease, so that the dead-man's switch did not allow it. */
+/** Reason of a start that came too late for its host's lease, so that the fencing watchdog did not allow it. */
 export const NO_LEASE = 'NoLease';
 
 /** Reason of a start that failed because a host port of the VM is in use. */
@@ -60,7 +60,7 @@ export interface DriverVm {
   readonly claimed?: Pick<Built, 'runner' | 'pins'>;
   /** The version of a user's own flake that the leader has found for a new build. */
   readonly flakePin?: Pin;
-  /** Set for a live move: even a runner that n3xd writes itself must be the one in `made`. */
+  /** Set for a live migration: even a runner that n3xd writes itself must be the one in `made`. */
   readonly isExact?: true;
   /** With `isExact`: the runner that a switched guest has booted. If this host can get it, it becomes `oldRunner`. */
   readonly booted?: string;
@@ -84,7 +84,7 @@ export interface DriverVm {
   /** For the runner and the seed that n3x writes. */
   readonly identity?: BootIdentity;
   readonly keyChange?: Keyed['keyChange'];
-  /** Whether its guest must stop executing when the host's dead-man's switch fires. */
+  /** Whether its guest must stop executing when the host's fencing watchdog fires. */
   readonly fenced: boolean;
   /** With `fenced`: the switch freezes its process, and does not kill it. Only {@link DriverPort.watch} gives it. */
   readonly freezes?: true;
@@ -249,11 +249,11 @@ export interface ObservedVm {
   readonly lastExit?: LastExit;
   /** Its last stop had to kill it. A start does not change this. */
   readonly killed?: Killed;
-  /** The dead-man's switch has frozen its process. Only {@link DriverPort.thaw} lets it go on. */
+  /** The fencing watchdog has frozen its process. Only {@link DriverPort.thaw} lets it go on. */
   readonly frozen?: true;
   /** When its process was last thawed, or went on after a `runState`, as far as this run of the daemon knows. */
   readonly thawedAtMs?: number;
-  /** The dead-man's switch ended the last process, as the switch itself has noted. Nothing has been started since. */
+  /** The fencing watchdog ended the last process, as the switch itself has noted. Nothing has been started since. */
   readonly leaseLost?: true;
   /** Set while it has a process that can move live. */
   readonly bootState?: BootState;

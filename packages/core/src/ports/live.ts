@@ -1,4 +1,4 @@
-/** The driver's part in live moves. `move` is always the Raft index at which the move began. */
+/** The driver's part in live migrations. `move` is always the Raft index at which the move began. */
 
 import type { LiveProgress } from '../model/live.ts';
 import type { AttachedVolume } from '../model/volume.ts';
@@ -22,7 +22,7 @@ interface OfMove {
   readonly move: number;
 }
 
-/** An action of a live move. */
+/** An action of a live migration. */
 export type LiveAction =
   /** Begin to send the running guest to the receiver on `targetId`. Observations show how that goes on. */
   | (OfMove & {
@@ -38,7 +38,7 @@ export type LiveAction =
   | (OfMove & { readonly type: 'resume'; readonly volumes: readonly AttachedVolume[]; readonly isReady: boolean });
 
 /**
- * One side of a live move. It outlives the daemon, the process and a power cut. Only a stop, the next start or the sender's
+ * One side of a live migration. It outlives the daemon, the process and a power cut. Only a stop, the next start or the sender's
  * `resume` removes it.
  */
 export interface Transfer {
@@ -59,7 +59,7 @@ export interface Transfer {
   readonly pauseMs?: number | undefined;
 }
 
-/** Whether a guest may be paused for a live move. Then only `resume` may let it go on. */
+/** Whether a guest may be paused for a live migration. Then only `resume` may let it go on. */
 export function isUnderWay(transfer: Pick<Transfer, 'phase'> | undefined): boolean {
   return transfer !== undefined && transfer.phase !== 'resumed';
 }

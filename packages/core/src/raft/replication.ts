@@ -4,7 +4,7 @@ import type { NodeState } from './node-state.ts';
 import type { Progress } from './tracker/progress.ts';
 import { type Entry, NO_ENTRIES, type NodeId, RaftStorageError, type SnapshotMeta } from './types.ts';
 
-/** Most bytes of entries in a probe that is sent again. */
+/** Maximum size in bytes of entries in a probe that is sent again. */
 const REPEATED_PROBE_BYTES = 2_048;
 
 /**

@@ -47,7 +47,7 @@ function dropsOf(state: ClusterState, vms: readonly Vm[], host: Host): Map<Vm, D
   const crowded = ClusterState.fromRecords(state.index, [...state.records()]);
   const assignment = { hostId: host.id, epoch: state.index };
   for (const vm of vms) crowded.put({ ...vm, assignment });
-  // The host may still be testing its dead-man's switch.
+  // The host may still be testing its fencing watchdog.
   const isKnown = ({ rule }: Misfit) => rule !== 'fence' || host.facts?.fence !== undefined;
   const found = new Map<Vm, Drop[]>();
   for (const vm of vms) {

@@ -10,7 +10,7 @@ import type { ConfState } from '../raft/types.ts';
 /** Format of the document. */
 export const REPORT_FORMAT = 1;
 
-/** Most entries that are described one by one. If there are more, the last ones are. */
+/** Maximum number of entries that are described one by one. If there are more, the last ones are. */
 export const REPORT_TAIL_MAX = 500;
 
 const index = z.int().min(0);

@@ -24,7 +24,7 @@ import { TARGETS_MAX } from '../model/vm-backups.ts';
 import { leavesDataBehind } from '../model/vm-data.ts';
 import type { VmVolume } from '../model/volume.ts';
 
-/** Most objects that a note names. */
+/** Maximum number of objects that a note names. */
 const NAMED_MAX = 12;
 
 /** The machine that continues the cluster. Its id is 0, unless it has the disks of a former host. */

@@ -6,7 +6,7 @@ import { type IoSupport, ioArguments } from './io-arguments.ts';
 const TAP = 'tap,id=n3x1x0,ifname=n3x1x0,script=no,downscript=no';
 const BRIDGE = 'bridge,id=n3x1x0,br=br0,helper=/run/wrappers/bin/qemu-bridge-helper';
 
-/** The start of a guest from flags. Its script has the form of microvm.nix's. */
+/** The start of a generated guest. Its script has the form of microvm.nix's. */
 function start(hardware: number, backend: string, support: Partial<IoSupport> = {}) {
   const script = [
     "-drive 'id=store,format=raw,read-only=on,file=/nix/store/a-data.img,if=none,aio=io_uring'",

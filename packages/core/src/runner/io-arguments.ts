@@ -117,7 +117,7 @@ function ofCards(vm: StartedVm, source: InlineSource, script: string, support: I
   return result;
 }
 
-/** What the guest does see. It follows from the VM and its runner alone, so the receiver of a live move has the same. */
+/** What the guest does see. It follows from the VM and its runner alone, so the receiver of a live migration has the same. */
 function visibleWords(vm: StartedVm, source: InlineSource, script: string): string[] {
   if (script.includes(`vmgenid,id=${GENERATION_DEVICE}`)) {
     // A clone and a restored backup have a new uid. A new disk must not count: a domain controller would discard data.

@@ -1,5 +1,5 @@
 /**
- * QEMU's arguments for a VM that boots its own system (qemu(1)). Paths are relative to the VM's state directory. Guests
+ * QEMU's arguments for an image-based VM (qemu(1)). Paths are relative to the VM's state directory. Guests
  * name their devices by PCI address, so **these addresses must never change**. `device-config.ts` has more.
  */
 

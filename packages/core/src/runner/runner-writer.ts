@@ -1,5 +1,5 @@
 /**
- * The runner of a VM that boots its own system, in microvm.nix's layout (its doc/src/conventions.md). It is the same on
+ * The runner of an image-based VM, in microvm.nix's layout (its doc/src/conventions.md). It is the same on
  * every host, and has no secret. The host's own programs come from a file that n3xd writes before each start.
  */
 import { assert } from '../base/assert.ts';
@@ -53,7 +53,7 @@ esac
 
 /**
  * Flash and swtpm do not wait for room in a full pool. So their volume gets its own blocks, instead of holes or shared ones.
- * A mirror needs none, and the receiver of a live move must not write to it.
+ * A mirror needs none, and the receiver of a live migration must not write to it.
  */
 function allocate(
   { hardware }: Machine,
@@ -65,7 +65,7 @@ function allocate(
 }
 
 /**
- * swtpm stays in the VM's process group, so the dead-man's switch covers it. It ends with QEMU, even if that never
+ * swtpm stays in the VM's process group, so the fencing watchdog covers it. It ends with QEMU, even if that never
  * connects. Newer versions follow no link.
  */
 const START_TPM = `rm -f ${TPM_SOCKET}

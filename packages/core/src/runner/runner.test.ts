@@ -1,4 +1,4 @@
-/** VMs that boot their own system: their rules, hosts, runner and seed. */
+/** Image-based VMs: their rules, hosts, runner and seed. */
 import t from 'tap';
 import { identityNotes } from '../machine/backup/identity-notes.ts';
 import { SampleCluster } from '../machine/sample.ts';

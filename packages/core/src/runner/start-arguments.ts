@@ -2,7 +2,7 @@
 
 import type { BootState } from '../model/live.ts';
 
-/** A second control socket in the VM's state directory. A live move keeps it, and the first one serves only one client. */
+/** A second control socket in the VM's state directory. A live migration keeps it, and the first one serves only one client. */
 export const MOVE_SOCKET = 'move.sock';
 
 /**

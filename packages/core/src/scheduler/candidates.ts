@@ -35,7 +35,7 @@ export interface Candidates {
   readonly parts: string[];
 }
 
-/** Most hosts that are checked to find the runners-up. */
+/** Maximum number of hosts that are checked to find the runners-up. */
 const NEXT_LOOKS = 8;
 
 /** VMs of the same kind fit on the same hosts, except for ports and for rules of VMs already there. */

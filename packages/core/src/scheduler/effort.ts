@@ -1,7 +1,7 @@
 /** A limit for the work of one pass. A long pass would hold up the leader's heartbeats. */
 import type { ClusterState } from '../machine/state/state.ts';
 
-/** Most pairs of a VM and a host in one pass. */
+/** Maximum number of pairs of a VM and a host in one pass. */
 const PAIRS_PER_PASS = 16_384;
 
 /** The number of VMs for which one pass may search all hosts. */

@@ -45,7 +45,7 @@ export interface RebalancePlan {
 /** Points that a move must gain, as people see them. Less is not worth a restart. */
 export const GAIN_MIN = 10;
 
-/** Most pairs of VM and host that are scored for one plan. */
+/** Maximum number of pairs of VM and host that are scored for one plan. */
 const PAIRS_MAX = 200_000;
 
 /** Resource usage after the moves of the plan. */

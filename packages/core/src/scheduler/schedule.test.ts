@@ -176,7 +176,7 @@ t.test('whatever is asked for, apply accepts what the scheduler decides, and the
   t.end();
 });
 
-t.test("a host without a dead-man's switch is for VMs that need none, whoever waits beside them", (t) => {
+t.test('a host without a fencing watchdog is for VMs that need none, whoever waits beside them', (t) => {
   const cluster = new SampleCluster();
   const host = cluster.state.host(1);
   if (host?.facts === undefined) throw new Error('the first host');

@@ -7,15 +7,15 @@
 const IDLE_MS = 10;
 /** Share of all time that counts as idle, so that a busy host still lets a few peers in. */
 const LEAST_IDLE = 0.02;
-/** Most handshakes that a host saves up for. */
+/** Maximum number of handshakes that a host saves up for. */
 const SAVED = 8;
-/** Most handshakes at a time, and for how many ms each counts. So slow peers, or their shared link, get no more than they can finish. */
+/** Maximum number of handshakes at a time, and for how many ms each counts. So slow peers, or their shared link, get no more than they can finish. */
 const AT_ONCE = { count: 8, ms: 3_000 };
-/** Most of those from one address. Otherwise a scanner with silent connections would keep all members out. */
+/** The same maximum for one address. Otherwise a scanner with silent connections would keep all members out. */
 const PER_ADDRESS = 4;
 /** Longest wait in ms. The peer gives up after 4 s, so a later handshake would be wasted. */
 const WAIT_MS = 2_500;
-/** Most waiting connections. */
+/** Maximum number of waiting connections. */
 const WAITING_MAX = 1_024;
 
 /** Time in ms between two calls of {@link HandshakeQueue.run} while connections wait. */

@@ -6,7 +6,7 @@
 import { WireError } from './wire-error.ts';
 
 const TEXT = new TextDecoder('utf-8', { fatal: true });
-/** Most bytes of a string for which a loop is faster than `TEXT`. */
+/** Maximum size in bytes of a string for which a loop is faster than `TEXT`. */
 const SHORT_TEXT_BYTES = 32;
 const FLOAT = new DataView(new ArrayBuffer(8));
 

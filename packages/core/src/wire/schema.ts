@@ -64,7 +64,7 @@ export const TRANSITIONS: readonly ConfChangeTransition[] = ['auto', 'implicit',
 /** Steps of a configuration change, in the order of their codes. Part of the wire format. */
 export const CHANGE_TYPES: readonly ConfChangeSingle['type'][] = ['addVoter', 'addLearner', 'remove', 'update'];
 
-/** Most elements of each list, and most bytes of each text. */
+/** Maximum number of elements of each list, and maximum size in bytes of each text. */
 export const WIRE_LIMITS = {
   /** Entries of one message. */
   entries: 65_536,

@@ -28,7 +28,7 @@ export const APPLY_HARMLESS = rule('apply harmless', {
   shows: ['applies'],
 });
 
-/** Most plans that are remembered. Requests time out long before so many others are made. */
+/** Maximum number of plans that are remembered. Requests time out long before so many others are made. */
 const PLANS_KEPT = 2_000;
 
 type Objects = ReadonlyMap<string, Declarable>;

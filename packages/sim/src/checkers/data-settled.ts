@@ -16,7 +16,7 @@ import { type DataWorld, volumesFor } from './snapshots.ts';
 
 /** Age in ms of a fresh replica or scheduled snapshot. Workloads ask for one every 5 to 8 s. */
 const FRESH_MS = 15_000;
-/** Most replicas of a VM in the log: the next one, and the newest and its predecessor. */
+/** Maximum number of replicas of a VM in the log: the next one, and the newest and its predecessor. */
 const REPLICAS_MAX = 3;
 
 /** A settled cluster, as far as these rules look at it. */

@@ -1,5 +1,5 @@
 /**
- * S3 for live moves: a paused guest goes on only from its newest memory. So after one side of a move has executed, the
+ * S3 for live migrations: a paused guest goes on only from its newest memory. So after one side of a move has executed, the
  * other never does, not even later.
  */
 

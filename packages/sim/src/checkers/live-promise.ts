@@ -1,4 +1,4 @@
-/** S8 for live moves: the cluster begins one only if the receiver gets the guest's CPU. The sender would refuse a smaller one. */
+/** S8 for live migrations: the cluster begins one only if the receiver gets the guest's CPU. The sender would refuse a smaller one. */
 
 import { Violation } from '../world/observer.ts';
 import { seenCpu } from '../world/processors.ts';

@@ -32,7 +32,7 @@ interface Run {
   readonly host: ObservedHost;
   readonly vm: DriverVm;
   readonly restarts: number;
-  /** Whether the command format lets the dead-man's switch freeze it. */
+  /** Whether the command format lets the fencing watchdog freeze it. */
   readonly freezes: boolean;
   mayEnd: boolean;
   /** While the VM has no host: the index at which it lost this one, and at which that was reachable again. */

@@ -9,7 +9,7 @@ export const REFUSED_WAITS = rule('refused-work-waits', {
   shows: ['applies'],
 });
 
-/** Most refusals of one command within so many ms. */
+/** Maximum number of refusals of one command within so many ms. */
 const REPEATS_MAX = 20;
 const WINDOW_MS = 5_000;
 /** The request id of a loop's own command. The group names the host and its start. */

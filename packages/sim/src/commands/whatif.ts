@@ -8,7 +8,7 @@ import { answer } from '../whatif/answer.ts';
 import { Unable } from '../whatif/run.ts';
 import { Original } from '../whatif/twin.ts';
 
-/** Most hosts times objects. Each simulated host holds the whole state, so this limits the memory. */
+/** Maximum product of hosts and objects. Each simulated host holds the whole state, so this limits the memory. */
 const SIZE_MAX = 250_000;
 
 function requestOf(line: Buffer): WhatifRequest {

@@ -49,7 +49,7 @@ export const LASTING_FAULTS = [
   'failing-driver',
   'hanging-driver',
   'full-driver',
-  /** The dead-man's switch takes no new deadline. */
+  /** The fencing watchdog takes no new deadline. */
   'broken-switch',
   /** The host is cut off, and its fencing watchdog does not fire in that time, or dies. Only its daemon can freeze the VMs. */
   'late-switch',

@@ -2,7 +2,7 @@
 import type { LogIndex } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 
-/** Most renewals and grants that are remembered. */
+/** Maximum number of renewals and grants that are remembered. */
 const KEPT = 64;
 
 /** A time for which a host has held its lease without a gap. */

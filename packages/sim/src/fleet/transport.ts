@@ -29,11 +29,11 @@ const SPARSE_CHECKS = 10;
 const ROUND_TRIPS = 4;
 /** Connections that Linux keeps for Node to accept. */
 const BACKLOG = 511;
-/** Most connections in their first two round trips. libp2p closes further ones. */
+/** Maximum number of connections in their first two round trips. libp2p closes further ones. */
 const PENDING_MAX = 64;
 /** The headers of a packet, and the size of one without a message. */
 const PACKET_BYTES = 90;
-/** Most bytes of a packet. So much data shows that the sender is alive. */
+/** Maximum size in bytes of a packet. So much data shows that the sender is alive. */
 const BULK_BYTES = 16 * 1024;
 
 /** One attempt to connect. */

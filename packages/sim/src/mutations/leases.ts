@@ -1,4 +1,4 @@
-/** Planted bugs of leases and of the dead-man's switch: on the host, on the leader, and in the log. */
+/** Planted bugs of leases and of the fencing watchdog: on the host, on the leader, and in the log. */
 import { TIGHT_LEASES } from './circumstances.ts';
 import { bug, type Mutation } from './mutation.ts';
 

@@ -1,4 +1,4 @@
-/** Planted bugs of live moves on mirrors, of their growth, and of changes of their peers. */
+/** Planted bugs of live migrations on mirrors, of their growth, and of changes of their peers. */
 import { bug, type Mutation } from './mutation.ts';
 
 const LIVE = { workload: 'mirror-live', profile: 'calm', budget: 60, hosts: 3, durationMs: 30_000 } as const;

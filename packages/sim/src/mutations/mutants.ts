@@ -17,7 +17,7 @@ import { HOST_MUTATIONS } from './hosts.ts';
 import { IMAGE_MUTATIONS } from './images.ts';
 import { INSTALL_MUTATIONS } from './installs.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
-import { LIVE_MUTATIONS } from './live-moves.ts';
+import { LIVE_MUTATIONS } from './live-migrations.ts';
 import { LOAD_MUTATIONS } from './load.ts';
 import { LOCK_MUTATIONS } from './locks.ts';
 import { LOOP_MUTATIONS } from './loop.ts';

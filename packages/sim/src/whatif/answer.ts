@@ -21,7 +21,7 @@ interface Result {
 
 /** Outcomes, the worst first. */
 const OUTCOMES: readonly VmAnswer['outcome'][] = ['down', 'stays', 'moves', 'restarts'];
-/** Most sentences about what is tight. */
+/** Maximum number of sentences about what is tight. */
 const TIGHT_MAX = 16;
 
 function byOutcome(a: Pick<VmAnswer, 'outcome'>, b: Pick<VmAnswer, 'outcome'>): number {

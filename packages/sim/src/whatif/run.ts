@@ -25,7 +25,7 @@ export class Unable extends Error {}
 export interface RunFate extends Omit<VmFate, 'outcome' | 'isLive'>, Pick<VmAnswer, 'outcome'> {
   /** Total time for which it was not ready. */
   readonly downMs: number;
-  /** Whether it has moved, and only the pauses of live moves have interrupted it. */
+  /** Whether it has moved, and only the pauses of live migrations have interrupted it. */
   readonly isLive: boolean;
 }
 
@@ -33,7 +33,7 @@ export interface RunFate extends Omit<VmFate, 'outcome' | 'isLive'>, Pick<VmAnsw
 interface Followed {
   downSinceMs: number | undefined;
   downMs: number;
-  /** Whether a live move has paused its guest. */
+  /** Whether a live migration has paused its guest. */
   wasPaused?: true;
   /** Whether its guest was ended or frozen. */
   wasInterrupted?: true;

@@ -16,9 +16,9 @@ import { Recurring } from './recurring.ts';
 const PAUSE_MS = 40;
 /** Time limit for an attempt, in ms. */
 const TIMEOUT_MS = 5_000;
-/** Most attempts at one request. */
+/** Maximum number of attempts at one request. */
 const ATTEMPTS_MAX = 4;
-/** Most requests that wait for an answer. */
+/** Maximum number of requests that wait for an answer. */
 const WAITING_MAX = 96;
 /** Largest difference between two wall clocks at the start, in ms. It is longer than some keys live. */
 const SKEW_MS = 1_500;

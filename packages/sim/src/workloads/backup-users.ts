@@ -16,7 +16,7 @@ export const SCHEDULES = { vault: 'nightly', attic: 'spare' } as const;
 /** A target that gets only copies. */
 export const OFFSITE = 'offsite';
 const KEEPS: readonly Retention[] = [{ last: 1 }, { last: 2 }, { days: 2 }];
-/** Most restored VMs. */
+/** Maximum number of restored VMs. */
 const COPIES = 2;
 
 /** What a user looks at for one request. */

@@ -26,7 +26,7 @@ const DAY_MS = 24 * HOUR_MS;
 const PUSH_MS = 14_000;
 const JUMP_MS = 12_000;
 const OUTAGE_MS = 60_000;
-/** Most tries of the last commit. A guest may still fall ill, and a host remembers a system that a fault has cut short. */
+/** Maximum number of tries of the last commit. A guest may still fall ill, and a host remembers a system that a fault has cut short. */
 const TRIES_MAX = 3;
 
 /** The approval that `follow show` asks for. */

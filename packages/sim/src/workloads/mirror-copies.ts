@@ -26,7 +26,7 @@ const POOLS = ENGINES.map((name) => ({
   sizeMib: 1_048_576,
   can: { backend: name, snapshots: 'copy', changes: false } as const,
 }));
-/** Most snapshots of users, and most volumes without a VM. */
+/** Maximum number of snapshots of users, and of volumes without a VM. */
 const KEPT = 3;
 
 /** The workload. `next` is what the ordinary clients do meanwhile. */

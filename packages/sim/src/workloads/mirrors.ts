@@ -92,7 +92,7 @@ export class MirrorParts implements Parts {
     if (this.#phase === 'load') {
       const { mirrors = [], live, mirrorChanges, mirrorDamage } = this.#workload;
       if (mirrorDamage) this.#damage(state, pick);
-      // The users of live moves create their own VMs.
+      // The users of live migrations create their own VMs.
       const own = live ? undefined : nextRequest(state, mirrors, pick, this.#random, mirrorDamage && DAMAGED_MIB);
       return [own ?? (mirrorChanges && nextChange(state, pick, this.#random)) ?? []].flat();
     }

@@ -12,7 +12,7 @@ import { DivergenceParts } from './divergence.ts';
 import { FollowParts } from './follows.ts';
 import { ImageParts } from './images.ts';
 import { InstallParts } from './installs.ts';
-import { LiveParts } from './live-moves.ts';
+import { LiveParts } from './live-migrations.ts';
 import { LostChangeParts } from './lost-changes.ts';
 import { MirrorCopyParts } from './mirror-copies.ts';
 import { MirrorParts } from './mirrors.ts';

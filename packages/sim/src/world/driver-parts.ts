@@ -93,7 +93,7 @@ export interface DriverMachine {
   /** Comes before `onProcess`, with the reason. */
   onCourse(course: VmCourse): void;
   onFrozen(uid: string, isFrozen: boolean): void;
-  /** Whether the dead-man's switch is armed, so that VMs under it may start. */
+  /** Whether the fencing watchdog is armed, so that VMs under it may start. */
   mayStart(): boolean;
   /** Whether the daemon is stalled. It then learns of a freeze only at its next poll. */
   isStalled(): boolean;
@@ -122,7 +122,7 @@ export function badnessOf({ source }: DriverVm['spec']): string {
   return module?.kind === 'text' && module.name === BAD_MODULE ? module.text : '';
 }
 
-/** What live moves can do to the processes of a machine. */
+/** What live migrations can do to the processes of a machine. */
 export interface Processes {
   /** Lets the guest of a receiver execute. */
   wake(vm: MicroVm, start: Extract<DriverAction, { type: 'start' }>): void;
@@ -133,7 +133,7 @@ export interface Processes {
   tell(): void;
 }
 
-/** The live moves of a machine. */
+/** The live migrations of a machine. */
 export interface MachineTransfers {
   /** The paused process of a receiver has started. */
   receive(vm: MicroVm, start: Extract<DriverAction, { type: 'start' }>): void;

@@ -42,7 +42,7 @@ export interface MicroVm {
   ready: boolean;
   /** Whether its process was started under a lease. */
   fenced: boolean;
-  /** Whether the dead-man's switch freezes that process, and does not kill it. */
+  /** Whether the fencing watchdog freezes that process, and does not kill it. */
   freezes: boolean;
   /** Time in ms that it runs on after the switch has fired. */
   graceMs: number;
@@ -50,7 +50,7 @@ export interface MicroVm {
   /** When that process was last thawed, on the host's clock. */
   thawedAtMs: number | undefined;
   lastExit: LastExit | undefined;
-  /** Whether the dead-man's switch ended its last process. */
+  /** Whether the fencing watchdog ended its last process. */
   leaseLost: boolean;
   /** Whether QEMU has paused the guest. */
   paused?: boolean;

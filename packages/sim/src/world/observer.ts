@@ -81,7 +81,7 @@ export type VmCourse =
       readonly type: 'ended';
       readonly uid: string;
       readonly cause: 'itself' | 'order';
-      /** Set when the guest had no time to shut down: the dead-man's switch killed it, or its host went down while it was frozen. */
+      /** Set when the guest had no time to shut down: the fencing watchdog killed it, or its host went down while it was frozen. */
       readonly cutShort?: 'switch' | 'shutdown';
       /** Set when the guest has shut down because its host does. */
       readonly withHost?: true;
@@ -106,7 +106,7 @@ export interface WorldObserver {
   settled?(host: ObservedHost, status: LoopStatus): void;
   /** The process of a VM begins or ends on this machine, with or without a daemon. */
   vm?(host: ObservedHost, uid: string, runs: boolean): void;
-  /** The dead-man's switch freezes the process of a VM, or the daemon thaws it. */
+  /** The fencing watchdog freezes the process of a VM, or the daemon thaws it. */
   frozen?(host: ObservedHost, uid: string, isFrozen: boolean): void;
   /** The daemon passes an action to its driver. */
   acting?(host: ObservedHost, action: DriverAction): void;

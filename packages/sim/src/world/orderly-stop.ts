@@ -43,7 +43,7 @@ export class OrderlyStop {
   readonly #host: StoppableHost;
   readonly #after: (delayMs: number, run: () => void) => unknown;
   readonly #onViolation: (violation: Violation) => void;
-  /** Time on the machine's clock before which its dead-man's switch must not fire while no daemon runs. */
+  /** Time on the machine's clock before which its fencing watchdog must not fire while no daemon runs. */
   #promisedMs: number | null = null;
   #held = 0;
   /** The daemon that is stopping. */
@@ -127,7 +127,7 @@ export class OrderlyStop {
     this.#promisedMs = null;
   }
 
-  /** The dead-man's switch fires. */
+  /** The fencing watchdog fires. */
   fenced(): void {
     const { name, clock, isUp } = this.#host;
     // Allow for the delay between request and arming, and for a clock rate that changes between two checks.

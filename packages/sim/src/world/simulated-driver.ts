@@ -127,7 +127,7 @@ export class SimulatedDriver {
     };
   }
 
-  /** Number of VMs that the dead-man's switch has frozen or ended here. */
+  /** Number of VMs that the fencing watchdog has frozen or ended here. */
   get fencedEnds(): number {
     return this.#fencedEnds;
   }
@@ -177,7 +177,7 @@ export class SimulatedDriver {
     return vm !== undefined && !isOf(this.tenant, vm.mark);
   }
 
-  /** The dead-man's switch fires, `lateMs` after its deadline. Returns whether a VM still runs within its grace. */
+  /** The fencing watchdog fires, `lateMs` after its deadline. Returns whether a VM still runs within its grace. */
   fence(lateMs: number): boolean {
     const running = [...this.#vms.values()].filter((vm) => vm.fenced && vm.process !== undefined && !vm.frozen);
     const due = running.filter((vm) => !vm.freezes || vm.graceMs <= lateMs);

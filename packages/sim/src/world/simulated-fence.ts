@@ -1,5 +1,5 @@
 /**
- * The dead-man's switch of one host in virtual time. It belongs to the machine and not to the daemon, so it fires even
+ * The fencing watchdog of one host in virtual time. It belongs to the machine and not to the daemon, so it fires even
  * when the daemon is stalled or dead, unless it has a fault itself. Only a power cut resets it, which ends all VMs anyway.
  */
 import type { Random } from '@n3x/core/base/random';
@@ -7,7 +7,7 @@ import { RESET_SECONDS } from '@n3x/core/model/kernel-watchdog';
 import { type FenceOutcome, type FencePort, NO_DEADLINE_MS } from '@n3x/core/ports/fence';
 import type { HostClock } from './clock.ts';
 
-/** The virtual time that a dead-man's switch needs. */
+/** The virtual time that a fencing watchdog needs. */
 export interface FenceTime {
   after(delayMs: number, run: () => void): unknown;
 }
@@ -18,7 +18,7 @@ const GRACE_POLL_MS = 50;
 /** Time in ms that arming takes. */
 const ARM_MS: readonly [number, number] = [2, 40];
 
-/** The dead-man's switch of one machine. */
+/** The fencing watchdog of one machine. */
 export class SimulatedFence {
   readonly #time: FenceTime;
   readonly #clock: HostClock;
@@ -69,7 +69,7 @@ export class SimulatedFence {
     this.#isDead = true;
   }
 
-  /** Whether VMs under the switch may start now. */
+  /** Whether VMs under the watchdog may start now. */
   get holds(): boolean {
     return this.#clock.nowMs < this.#deadlineMs;
   }

@@ -10,7 +10,7 @@ import type { World } from './world.ts';
 export const SILENT_CHANNEL = 'silent';
 /** Longest time in ms for each way of a request. */
 const WAY_MS = 1_000;
-/** Most failures in a row of the other channels. More would let the back-off outlast a run. */
+/** Maximum number of failures in a row of the other channels. More would let the back-off outlast a run. */
 const FAILURES_MAX = 2;
 
 /** One run of a daemon. */

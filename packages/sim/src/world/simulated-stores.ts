@@ -28,7 +28,7 @@ export interface Store {
   readonly held: Map<string, string>;
   /** Every runner that was ever held. */
   readonly everHeld: Set<string>;
-  /** Most runners that may be held. */
+  /** Maximum number of runners that may be held. */
   readonly limit: number;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Live moves between simulated machines, with the traps of the real QEMU. A source that misses the last answer goes on by
+ * Live migrations between simulated machines, with the traps of the real QEMU. A source that misses the last answer goes on by
  * itself. A receiver without `-S` executes as soon as it has everything. And `cont` works on a source that has sent it all.
  */
 
@@ -19,7 +19,7 @@ export const STAGES = ['waiting', 'disks', 'memory', 'switchover', 'completed', 
 /** One of them. */
 export type Stage = (typeof STAGES)[number];
 
-/** Most time in ms for a stage, and the silence that ends a transfer. */
+/** Maximum time in ms for a stage, and the silence that ends a transfer. */
 const STAGE_MS = 400;
 const SILENCE_MS = 2_000;
 /** Time in ms that one side waits for the other to begin. */

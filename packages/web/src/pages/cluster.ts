@@ -23,7 +23,7 @@ import { LastEvents } from './events/table.ts';
 import { rooms } from './host/rooms.ts';
 import { createButton, noVms } from './vm/list.ts';
 
-/** Most hosts that are drawn. */
+/** Maximum number of hosts that are drawn. */
 const HOSTS_SHOWN = 20;
 
 /** A code in words, without the kind: `VmPending` is `pending`. */

@@ -9,7 +9,7 @@ import { objectLink } from '../parts/objects.ts';
 import { table } from '../parts/table.ts';
 import { bytes, figure } from '../parts/words.ts';
 
-/** Most pools and most names of VMs that are shown. */
+/** Maximum number of pools and of names of VMs that are shown. */
 const POOLS_SHOWN = 8;
 const NAMES_SHOWN = 5;
 /** A larger cluster is measured once, because each measurement asks all hosts. */

@@ -20,7 +20,7 @@ const STATES = {
   lost: 'bad',
   ended: 'good',
 } as const;
-/** Most snapshots in the table. */
+/** Maximum number of snapshots in the table. */
 const SHOWN = 50;
 
 /** The problems of the replicas of a VM, in one text. It is empty without any. */

@@ -11,7 +11,7 @@ import { count, figure, some } from './words.ts';
 
 /** Requests at the same time. The other connections of the browser stay free for reads. */
 const PARALLEL = 3;
-/** Most names in a command, and most failures in a message. */
+/** Maximum number of names in a command, and of failures in a message. */
 const NAMES_MAX = 20;
 const FAILURES_MAX = 5;
 /** After one of these errors, the other requests would fail too. */

@@ -1,6 +1,6 @@
 /**
  * Guests with KVM live through all that a block pool offers, on two hosts with real n3xd. `db` is from an image and in
- * the pool `default`, and `web` is from flags and in `mixed`. Only n1 votes, so n2 can lose its power.
+ * the pool `default`, and `web` is generated and in `mixed`. Only n1 votes, so n2 can lose its power.
  */
 import type { PoolOffer, VolumeView } from '@n3x/core/api/volume-routes';
 import type { Test } from 'tap';
@@ -87,7 +87,7 @@ const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> 
     await db.write();
   },
 
-  async 'a guest from flags writes to a device'(t, scene) {
+  async 'a generated guest writes to a device'(t, scene) {
     await scene.create('web', '--volume name=data,size=64M,mount=/data,pool=mixed');
     t.ok(await scene.hasDevice('web'));
   },
@@ -124,7 +124,7 @@ const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> 
   },
 
   async 'db moves live between block pools'(t, scene) {
-    // n2 takes such a VM only after it has tried its dead-man's switch again.
+    // n2 takes such a VM only after it has tried its fencing watchdog again.
     await scene.cluster.shows('host show n2', /Fence: +works/);
     await scene.moveLive(t, 'db', 'n2');
     t.ok(await scene.hasDevice('db'));

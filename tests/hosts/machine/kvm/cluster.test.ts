@@ -1,4 +1,4 @@
-/** Two guests with KVM go through snapshots, a backup, live moves and a freeze, on two hosts with unequal processors. */
+/** Two guests with KVM go through snapshots, a backup, live migrations and a freeze, on two hosts with unequal processors. */
 import assert from 'node:assert/strict';
 import t from 'tap';
 import { until } from '../../../e2e/until.ts';
@@ -70,7 +70,7 @@ await t.test('both run with KVM, on a CPU model that the hosts share', { timeout
     t.match(await cluster.ctl(`vm show ${name}`), /Runs with: +direct I\/O, io_uring, I\/O thread, vhost-net\n/);
 });
 
-await t.test('the guest from flags writes through its I/O thread, and returns free memory', { timeout }, async (t) => {
+await t.test('the generated guest writes through its I/O thread, and returns free memory', { timeout }, async (t) => {
   const { pid } = (await cluster.vm('flags')).status;
   const onHost = (script: string) => lab.host('n2').must(['sh', '-ec', script], { timeoutMs: SLOW_MS });
   await note('boot', flags);
@@ -95,7 +95,7 @@ await t.test('the guest from the image moves live to the smaller processor', { t
   t.pass(await hasClockOf('n2', image));
 });
 
-await t.test("without a quorum, the dead-man's switch freezes the guest that may fail over", { timeout }, async (t) => {
+await t.test('without a quorum, the fencing watchdog freezes the guest that may fail over', { timeout }, async (t) => {
   const { pid } = (await cluster.vm('flags')).status;
   const before = await readClock(flags);
   await lab.host('n1').daemon('stop');
@@ -109,7 +109,7 @@ await t.test("without a quorum, the dead-man's switch freezes the guest that may
   t.ok(Math.abs(lostMs) < 1_000, `its clock has lost ${Math.round(lostMs)} ms`);
 });
 
-await t.test('the guest from flags moves live too', { timeout }, async (t) => {
+await t.test('the generated guest moves live too', { timeout }, async (t) => {
   await cluster.shows('vm show flags', /Live migration: +possible/);
   await cluster.ctl('vm migrate flags --live --to n1 --wait');
   t.equal((await cluster.vm('flags')).hostName, 'n1');

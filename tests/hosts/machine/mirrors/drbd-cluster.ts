@@ -1,6 +1,6 @@
 /**
  * A real cluster with a real guest on DRBD, on three machines: `drbd-cluster.ts [--hold]`. The third one only votes. The
- * VM has no lease, because a busy emulated machine is too slow for the dead-man's switch. With `--hold` the machines stay
+ * VM has no lease, because a busy emulated machine is too slow for the fencing watchdog. With `--hold` the machines stay
  * after a failure, until Ctrl-C.
  */
 import assert from 'node:assert/strict';

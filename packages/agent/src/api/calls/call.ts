@@ -17,7 +17,7 @@ import { hideFormerProjects, isPast, type Moment, pastState } from './past-state
 import { seenState } from './sight.ts';
 import { suggesting } from './unknown-object.ts';
 
-/** Most attempts of a change whose permissions keep changing. */
+/** Maximum number of attempts of a change whose permissions keep changing. */
 const ATTEMPTS_MAX = 4;
 
 /** Gives a handler the request's input and caller, and reads or changes the state on the caller's behalf. */

@@ -14,7 +14,7 @@ import { type FleetClient, holderOf, Problem } from './protocol.ts';
 const PRINCIPAL = 'fleetlock';
 /** Time limit in ms for the cluster's decision. */
 const TIMEOUT_MS = 15_000;
-/** Most holders named in an answer. */
+/** Maximum number of holders named in an answer. */
 const NAMED = 8;
 
 type Claim = Extract<Command, { type: 'lockAcquire' }>;

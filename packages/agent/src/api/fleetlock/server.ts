@@ -11,7 +11,7 @@ import { abortWhenGone } from '../../http/request-options.ts';
 import { PROTOCOL_HEADER, Problem, problemOf, REQUEST_BYTES_MAX, readClient } from './protocol.ts';
 import { RebootSlots, type SlotBackend } from './reboot-slots.ts';
 
-/** Most connections at the same time. Further ones are closed immediately. */
+/** Maximum number of connections at the same time. Further ones are closed immediately. */
 const CONNECTIONS_MAX = 64;
 /** Time in ms for a request to arrive completely, and for a connection to stay idle. */
 const ARRIVAL_MS = 10_000;

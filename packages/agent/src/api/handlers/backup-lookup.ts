@@ -19,7 +19,7 @@ import { unknownObject } from '../calls/unknown-object.ts';
 
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'stateFor' | 'timeoutMs' | 'signal'>;
 
-/** Most requests that run restic on one target at the same time. Each run needs memory to derive its key. */
+/** Maximum number of requests that run restic on one target at the same time. Each run needs memory to derive its key. */
 const RUNS_MAX = 4;
 /** By target, so that a silent one takes no turn from the others. */
 const runs = new Map<string, number>();

@@ -5,7 +5,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { requireScreen } from '@n3x/core/model/screen';
 import type { GuestUpgrade } from './upgrade.ts';
 
-/** Most names in the header. */
+/** Maximum number of names in the header. */
 const NAMES_MAX = 8;
 
 /** The open consoles and screens of this host's VMs. The budgets of streams bound it. */

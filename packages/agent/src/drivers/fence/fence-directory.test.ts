@@ -8,11 +8,11 @@ import { bootMs } from '../../base/boot-clock.ts';
 import { readProcess } from '../../base/process-identity.ts';
 import { scratch } from '../../base/test-scratch.ts';
 import { FenceDirectory } from './fence-directory.ts';
-import { hundredths } from './switch.ts';
+import { hundredths } from './watchdog.ts';
 
 const LATER_MS = 600_000;
 
-/** A stopped process under a switch with a lease, on a host where `program` is this script. */
+/** A stopped process under a watchdog with a lease, on a host where `program` is this script. */
 async function stopped(t: Test, program: string, script: string) {
   const base = await scratch(t);
   await mkdir(join(base, 'bin'));

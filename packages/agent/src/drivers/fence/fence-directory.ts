@@ -1,7 +1,7 @@
 /**
- * The shared directory of one n3xd, the watchdogs of its dead-man's switch, and its fenced VMs. It is below `/run`,
+ * The shared directory of one n3xd, the processes of its fencing watchdog, and its fenced VMs. It is below `/run`,
  * where no full or hanging disk interferes. `watchdog.sh` describes its content. It may be removed while n3xd runs, as
- * systemd does with a `RuntimeDirectory=`. So n3xd remembers the lists and writes them again, and the dead-man's switch
+ * systemd does with a `RuntimeDirectory=`. So n3xd remembers the lists and writes them again, and the fencing watchdog
  * has a second place for each list.
  */
 
@@ -26,21 +26,21 @@ import { exists, isMissing, readIfThere, unlessMissing } from '../../base/files.
 import { discard } from '../../base/guarded-files.ts';
 import { inlineScript } from '../../base/inline-script.ts';
 import { FREEZER, SYSTEM_CALLS } from './locked-script.ts';
-import { hundredths } from './switch.ts';
+import { hundredths } from './watchdog.ts';
 
 /** Directory of units that disappear at the next boot; systemd.unit(5). */
 export const RUNTIME_UNITS = '/run/systemd/system';
 
-/** Processes that the dead-man's switch has killed: since it last fired, and the time before. */
+/** Processes that the fencing watchdog has killed: since it last fired, and the time before. */
 const ENDED = ['ended', 'ended.1'] as const;
 
 /** Environment variable that marks the processes of a fenced VM. It survives `fork` and `exec`. */
 export const FENCE_VARIABLE = 'N3X_FENCE';
 
-/** Instructions to the dead-man's switch about a VM's process, in the VM's state directory. */
+/** Instructions to the fencing watchdog about a VM's process, in the VM's state directory. */
 const SWITCH_FILE = 'switch';
 const LISTS = ['units', 'processes', 'spared', 'freezes'] as const;
-/** Where the switch notes the processes that it has frozen: in its directory, and as a link next to the VM. */
+/** Where the watchdog notes the processes that it has frozen: in its directory, and as a link next to the VM. */
 const FROZEN = 'frozen';
 const FROZEN_LINK = 'switch-froze';
 
@@ -71,7 +71,7 @@ export interface LateFreeze {
   readonly lateMs: number;
 }
 
-/** Other places that a dead-man's switch reads. */
+/** Other places that a fencing watchdog reads. */
 interface Places {
   /** Directory of the microVMs. */
   readonly state: string;
@@ -79,10 +79,10 @@ interface Places {
   readonly units: string;
 }
 
-/** The directory of one dead-man's switch. */
+/** The directory of one fencing watchdog. */
 export class FenceDirectory {
   readonly path: string;
-  /** Identifies the dead-man's switch of one n3xd and one membership on this machine. */
+  /** Identifies the fencing watchdog of one n3xd and one membership on this machine. */
   readonly id: string;
   readonly #places: Places;
   /** Content of the lists, by path below this directory. */
@@ -147,7 +147,7 @@ export class FenceDirectory {
   }
 
   /**
-   * Whether this dead-man's switch, or the one of an earlier membership, killed the process with this pid and a start
+   * Whether this fencing watchdog, or the one of an earlier membership, killed the process with this pid and a start
    * time that `isSame` accepts.
    */
   async hasEnded(pid: number, isSame: (startTicks: string) => boolean): Promise<boolean> {
@@ -167,7 +167,7 @@ export class FenceDirectory {
   }
 
   /**
-   * Whether the dead-man's switch has fired since {@link firings} was read, or is about to. Then a fenced start in
+   * Whether the fencing watchdog has fired since {@link firings} was read, or is about to. Then a fenced start in
    * between has failed.
    */
   async wentOffSince(firings: number): Promise<boolean> {
@@ -175,7 +175,7 @@ export class FenceDirectory {
     return bootMs() >= ((await this.deadlineMs()) ?? 0);
   }
 
-  /** Copies the records of an earlier membership's dead-man's switch before that is removed. */
+  /** Copies the records of an earlier membership's fencing watchdog before that is removed. */
   async inheritEnded(former: FenceDirectory): Promise<void> {
     const lines = await endedIn(former.path);
     if (lines.length === 0) return;
@@ -184,7 +184,7 @@ export class FenceDirectory {
   }
 
   /**
-   * The dead-man's switch has fired and finished. Its list stays until the next time. n3xd has read it by then. Returns
+   * The fencing watchdog has fired and finished. Its list stays until the next time. n3xd has read it by then. Returns
    * whether it killed anything.
    */
   async putEndedAside(): Promise<boolean> {
@@ -293,7 +293,7 @@ export class FenceDirectory {
     return entries.filter((entry) => entry.startsWith('firing.')).map((entry) => entry.slice('firing.'.length));
   }
 
-  /** Registers a unit with the dead-man's switch before it starts, and its main process afterwards. */
+  /** Registers a unit with the fencing watchdog before it starts, and its main process afterwards. */
   async listUnit(unit: string, process?: ListedProcess): Promise<void> {
     await this.#list('units', unit, unitText(process));
   }
@@ -321,7 +321,7 @@ export class FenceDirectory {
   }
 
   /**
-   * Makes the dead-man's switch spare the process groups of `name` that these processes lead, whatever mark they carry.
+   * Makes the fencing watchdog spare the process groups of `name` that these processes lead, whatever mark they carry.
    */
   async spare(name: string, processes: readonly ListedProcess[]): Promise<void> {
     for (const { pid, startTicks } of processes) await this.#list('spared', String(pid), startTicks);
@@ -334,7 +334,7 @@ export class FenceDirectory {
     await this.#unlist('spared', String(pid));
   }
 
-  /** Makes the switch freeze this run of a fenced VM. Without a run, it kills the VM's processes again. */
+  /** Makes the watchdog freeze this run of a fenced VM. Without a run, it kills the VM's processes again. */
   async keepFreezing(name: string, run: FreezableRun | undefined): Promise<void> {
     const before = this.#listed.get(join('freezes', name));
     const text =
@@ -371,7 +371,7 @@ export class FenceDirectory {
     return all.sort((a, b) => b.lateMs - a.lateMs)[0];
   }
 
-  /** Makes the switch kill everything, when it next fires. Returns whether it must fire again for that. */
+  /** Makes the watchdog kill everything, when it next fires. Returns whether it must fire again for that. */
   async endFreezing(): Promise<boolean> {
     const names = [...this.freezable()].map(([name]) => name);
     if (names.length > 0) await this.remove('fired');
@@ -379,14 +379,14 @@ export class FenceDirectory {
     return names.length > 0;
   }
 
-  /** Whether the switch has frozen a VM since the last call, or one is still frozen. */
+  /** Whether the watchdog has frozen a VM since the last call, or one is still frozen. */
   async takeFreezes(): Promise<boolean> {
     const hasFrozen = await this.has('froze');
     await this.remove('froze');
     return hasFrozen || ((await unlessMissing(readdir(join(this.path, FROZEN)))) ?? []).length > 0;
   }
 
-  /** Whether it was the switch that stopped this process of a VM, and not a user. */
+  /** Whether it was the watchdog that stopped this process of a VM, and not a user. */
   async hasFrozen(name: string, pid: number): Promise<boolean> {
     if ((await this.read(join(FROZEN, name))) === String(pid)) return true;
     return (await unlessMissing(readlink(join(this.#places.state, name, FROZEN_LINK)), 'EINVAL')) === String(pid);
@@ -394,7 +394,7 @@ export class FenceDirectory {
 
   /**
    * Continues the group of a VM's process, and the other processes of its run. False when `untilMs` on the boot clock or
-   * the deadline of the switch came first. The script searches for those processes: on a busy host, n3xd would need longer
+   * the deadline of the watchdog came first. The script searches for those processes: on a busy host, n3xd would need longer
    * than a lease. Rejects if it hangs or cannot search.
    */
   async thaw(name: string, { id, pid }: Pick<FreezableRun, 'id' | 'pid'>, untilMs: number): Promise<boolean> {
@@ -436,7 +436,7 @@ export class FenceDirectory {
    */
   async #note(name: string, what: 'kill' | 'spare', processes: readonly ListedProcess[]): Promise<void> {
     const boot = await bootId();
-    // Without an id, it applies to every dead-man's switch, as before memberships had their own.
+    // Without an id, it applies to every fencing watchdog, as before memberships had their own.
     const whose = this.id.includes('_') ? ` ${this.id}` : '';
     const lines = processes.map(({ pid, startTicks }) => `${what} ${pid} ${startTicks} ${boot}${whose}\n`);
     await replaceFile(this.#noteOf(name), 0o644, (file) => file.writeFile(lines.join('')));

@@ -1,35 +1,35 @@
-/** The dead-man's switch of a host for the loop. It executes orders one at a time and answers each. */
+/** The fencing watchdog of a host for the loop. It executes orders one at a time and answers each. */
 import { describeError } from '@n3x/core/base/errors';
 import { type FenceOutcome, type FencePort, NO_DEADLINE_MS } from '@n3x/core/ports/fence';
 import { bootMs } from '../../base/boot-clock.ts';
 import type { FenceDirectory, LateFreeze } from './fence-directory.ts';
 import { KernelWatchdog } from './kernel-watchdog.ts';
 import { freezeOverdue } from './overdue.ts';
-import type { DeadMansSwitch } from './switch.ts';
+import type { FencingWatchdog } from './watchdog.ts';
 
 /** Maximum number of waiting orders. Each takes a limited time, so more mean that the host is in trouble. */
 const WAITING_LIMIT = 16;
 const MESSAGE_LENGTH = 256;
-/** Time in ms after an unchanged deadline until a check whether the switch fired, since killing takes a moment. */
+/** Time in ms after an unchanged deadline until a check whether the watchdog fired, since killing takes a moment. */
 const LOOK_AFTER_MS = 1_000;
 
-/** Options of a host's dead-man's switch. */
+/** Options of a host's fencing watchdog. */
 export interface HostFenceOptions {
   readonly directory: FenceDirectory;
-  readonly mechanism: DeadMansSwitch;
+  readonly mechanism: FencingWatchdog;
   /** Whether the kernel's watchdog backs the mechanism up. */
   readonly usesKernel?: boolean;
   /** Called once per order, in the same order. */
   readonly onArmed: (deadlineMs: number, outcome: FenceOutcome) => void;
-  /** The dead-man's switch fired, because `deadlineMs` on the boot clock had passed. `hasHit`: it froze or killed a VM. */
+  /** The fencing watchdog fired, because `deadlineMs` on the boot clock had passed. `hasHit`: it froze or killed a VM. */
   readonly onFired: (deadlineMs: number, hasHit: boolean) => void;
   /** A VM has executed after its time. */
   readonly onLate: (late: LateFreeze) => void;
-  /** Called when it is unknown whether the switch fired. */
+  /** Called when it is unknown whether the watchdog fired. */
   readonly onTrouble: (error: unknown) => void;
 }
 
-/** The dead-man's switch of a host. */
+/** The fencing watchdog of a host. */
 export class HostFence implements FencePort {
   readonly #options: HostFenceOptions;
   readonly #kernel: KernelWatchdog;
@@ -120,7 +120,7 @@ export class HostFence implements FencePort {
   }
 
   /**
-   * Reports that the switch fired, once for each time. This also covers a daemon that hung or has armed nothing since.
+   * Reports that the watchdog fired, once for each time. This also covers a daemon that hung or has armed nothing since.
    */
   async #tellFired(): Promise<void> {
     const { directory } = this.#options;

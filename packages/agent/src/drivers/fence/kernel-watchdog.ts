@@ -12,8 +12,8 @@ import { pause } from '../../base/waiting.ts';
 import { SOFTDOG } from '../host/board.ts';
 import type { FenceDirectory, ListedProcess } from './fence-directory.ts';
 import { RESETTER, SYSTEM_CALLS } from './locked-script.ts';
-import { type DeadMansSwitch, hundredths } from './switch.ts';
 import { startService } from './transient-service.ts';
+import { type FencingWatchdog, hundredths } from './watchdog.ts';
 import { isAwake } from './watchdog-process.ts';
 
 const DEVICES = '/sys/class/watchdog';
@@ -57,11 +57,11 @@ export async function checkSoftdog(directory: FenceDirectory): Promise<string> {
 /** Keeps one resetter running for as long as a deadline lies ahead, or a guest executes after it. */
 export class KernelWatchdog {
   readonly #directory: FenceDirectory;
-  readonly #kind: DeadMansSwitch['kind'];
+  readonly #kind: FencingWatchdog['kind'];
   /** The last deadline that a resetter has got from this n3xd. */
   #deadlineMs = Number.NEGATIVE_INFINITY;
 
-  constructor(directory: FenceDirectory, kind: DeadMansSwitch['kind']) {
+  constructor(directory: FenceDirectory, kind: FencingWatchdog['kind']) {
     this.#directory = directory;
     this.#kind = kind;
   }

@@ -2,7 +2,7 @@
 # Continues a frozen VM, but only before the end of the lease under which n3xd decided that. Prints a line when it has.
 #   thaw.sh UNTIL NOTE NOTE PID RUN
 # PID leads the VM's process group. RUN is the id that its other processes have in their environment, or empty.
-# It runs behind gate.sh, with the mark of the dead-man's switch. So one that is held up after its check is killed at the deadline.
+# It runs behind gate.sh, with the mark of the fencing watchdog. So one that is held up after its check is killed at the deadline.
 until=$1 note=$2 link=$3 group=$4 run=$5
 PATH=$PATH:/run/current-system/sw/bin:/usr/bin:/bin
 others=

@@ -1,4 +1,4 @@
-/** Tests the dead-man's switch of this host by letting a separate one fire. */
+/** Tests the fencing watchdog of this host by letting a separate one fire. */
 
 import { describeError } from '@n3x/core/base/errors';
 import { bootMs } from '../../base/boot-clock.ts';
@@ -8,7 +8,7 @@ import { readProcess } from '../../base/process-identity.ts';
 import { pause } from '../../base/waiting.ts';
 import type { FenceDirectory } from './fence-directory.ts';
 import { checkSoftdog } from './kernel-watchdog.ts';
-import type { DeadMansSwitch } from './switch.ts';
+import type { FencingWatchdog } from './watchdog.ts';
 
 /** Long enough to be verified, and short enough for a leftover one if the daemon was killed. */
 const FAR_MS = 60_000;
@@ -24,10 +24,10 @@ export interface FenceTrial {
   readonly message: string;
 }
 
-/** Sets a distant deadline, then a near one, and waits until the switch has fired and killed a marked process. */
+/** Sets a distant deadline, then a near one, and waits until the watchdog has fired and killed a marked process. */
 export async function tryFence(
   directory: FenceDirectory,
-  make: (directory: FenceDirectory) => DeadMansSwitch,
+  make: (directory: FenceDirectory) => FencingWatchdog,
   usesKernel = false,
 ): Promise<FenceTrial> {
   try {
@@ -57,7 +57,7 @@ export async function tryFence(
 async function startVictim(trial: FenceDirectory): Promise<number | undefined> {
   await using none = await open('/dev/null', 'r+');
   const child = await execDetached(trial.gated(['sleep', '60']), {
-    // If n3xd and the switch are both killed now, this is the only sign of whose process it is.
+    // If n3xd and the watchdog are both killed now, this is the only sign of whose process it is.
     cwd: trial.path,
     env: childEnvironment(trial.environment),
     stdio: [none.fd, none.fd, none.fd],

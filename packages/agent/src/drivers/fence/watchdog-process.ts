@@ -1,5 +1,5 @@
 /**
- * The dead-man's switch without systemd: one small process in its own session. A new deadline only replaces a file that
+ * The fencing watchdog without systemd: one small process in its own session. A new deadline only replaces a file that
  * it reads. A new process is needed at the first time, after it has fired, and when it has died.
  */
 import { constants as fsConstants } from 'node:fs';
@@ -10,7 +10,7 @@ import { childEnvironment, execDetached, signalGroup } from '../../base/exec.ts'
 import { readProcess } from '../../base/process-identity.ts';
 import { pause } from '../../base/waiting.ts';
 import type { FenceDirectory, ListedProcess } from './fence-directory.ts';
-import { type DeadMansSwitch, hundredths } from './switch.ts';
+import { type FencingWatchdog, hundredths } from './watchdog.ts';
 
 /** Time limit in ms until a new watchdog counts. */
 const ANSWER_MS = 5_000;
@@ -19,7 +19,7 @@ const FIRING_MS = 10_000;
 const POLL_MS = 10;
 
 /** The watchdog process of a fence directory. */
-export class WatchdogProcess implements DeadMansSwitch {
+export class WatchdogProcess implements FencingWatchdog {
   readonly kind = 'direct';
   readonly #directory: FenceDirectory;
   #process: ListedProcess | null = null;

@@ -1,5 +1,5 @@
 /**
- * The dead-man's switch under systemd: `watchdog.sh` as a transient service. The script measures the time itself.
+ * The fencing watchdog under systemd: `watchdog.sh` as a transient service. The script measures the time itself.
  * systemd restarts its own timers at each `systemctl daemon-reload`, and every change of a host's configuration causes
  * one.
  */
@@ -9,8 +9,8 @@ import { type Exec, exec, type RunResult } from '../../base/exec.ts';
 import { readProcess } from '../../base/process-identity.ts';
 import { pause } from '../../base/waiting.ts';
 import type { FenceDirectory, ListedProcess } from './fence-directory.ts';
-import { type DeadMansSwitch, hundredths } from './switch.ts';
 import { CALL_TIMEOUT_MS, startService } from './transient-service.ts';
+import { type FencingWatchdog, hundredths } from './watchdog.ts';
 import { isAwake } from './watchdog-process.ts';
 
 /** Time limit in ms for stopping the units after a deadline. */
@@ -25,7 +25,7 @@ interface Counting {
 }
 
 /** The services of a fence directory, one at a time. */
-export class WatchdogUnit implements DeadMansSwitch {
+export class WatchdogUnit implements FencingWatchdog {
   readonly kind = 'systemd';
   readonly #directory: FenceDirectory;
   readonly #exec: Exec;

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The part of the dead-man's switch that does not depend on n3xd. Counts to a deadline and then freezes or kills what
+# The part of the fencing watchdog that does not depend on n3xd. Counts to a deadline and then freezes or kills what
 # belongs to the fenced VMs of one n3xd, whatever n3xd does meanwhile.
 #
 #   watchdog.sh DIRECTORY DEADLINE MARK STATE UNITS FREEZER CALLS [NUMBER]
@@ -25,7 +25,7 @@
 #   ended         what was killed: a line `PID START` for each process, written before it is killed. So n3xd knows for
 #                 certain which VMs have not ended by themselves
 # STATE/VM/switch says the same of processes, with lines `kill|spare PID START BOOT [VALUE]`. A line with
-# another VALUE than MARK has is for another switch. UNITS holds the drop-ins.
+# another VALUE than MARK has is for another watchdog. UNITS holds the drop-ins.
 directory=$1 deadline=$2 mark=$3 state=$4 units=$5 freezer=$6 calls=$7 number=${8-}
 name=${number:-$$}
 # How long after the deadline it has to fire next.

@@ -3,7 +3,7 @@ import { GUEST_TEXT_MAX } from '@n3x/core/api/guest-routes';
 import { z } from 'zod';
 import { takes } from '../qmp/commands.ts';
 
-/** Most items of a list that are read at all. A guest with containers has hundreds of links and mounts. */
+/** Maximum number of items of a list that are read at all. A guest with containers has hundreds of links and mounts. */
 export const ITEMS_MAX = 2048;
 
 /** One short line without control characters, or marks that change the direction of text. */

@@ -74,7 +74,7 @@ async function report(code?: string, of: Parameters<typeof host.driver.agents.re
 
 const key = (name: string) => `ssh-ed25519 ${name.padEnd(32, 'A')} ${name}`;
 
-/** The VM, as if it had its own system and these keys. */
+/** The VM, as if it were image-based and had these keys. */
 function keyed(generation: number, keys: string[], removed: string[] = []) {
   const spec = vmSpecSchema.parse({
     source: { kind: 'inline', boot: { firmware: 'bios', cdroms: ['iso'] }, sshKeys: keys },

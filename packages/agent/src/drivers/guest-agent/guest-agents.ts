@@ -44,7 +44,7 @@ function codeOf(error: unknown): AgentFailure['code'] | undefined {
 function keepsOwnClock(error: unknown, attempts: number): boolean {
   // An agent also refuses while its file systems are frozen.
   if (error instanceof CommandRefused) return attempts >= CLOCK_ATTEMPTS;
-  // Just after a live move, QEMU may not have opened the port yet.
+  // Just after a live migration, QEMU may not have opened the port yet.
   return codeOf(error) === 'NoPort' || (codeOf(error) === 'NoAgent' && attempts > 1);
 }
 

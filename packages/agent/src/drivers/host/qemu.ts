@@ -1,4 +1,4 @@
-/** Finds the programs and the firmware for VMs that boot their own system. */
+/** Finds the programs and the firmware for image-based VMs. */
 import { join } from 'node:path';
 import { type QemuFacts, versionRank } from '@n3x/core/model/qemu';
 import { type Exec, exec } from '../../base/exec.ts';

@@ -1,4 +1,4 @@
-/** `live.json`, in a VM's state directory: what its process has booted on, and its part in a live move. */
+/** `live.json`, in a VM's state directory: what its process has booted on, and its part in a live migration. */
 
 import { parseJson } from '@n3x/core/base/json';
 import { bootStateSchema } from '@n3x/core/model/live';
@@ -12,7 +12,7 @@ import { unlessGone } from '../../base/files.ts';
 import { discard } from '../../base/guarded-files.ts';
 import type { Layout } from './layout.ts';
 
-/** Name of the file that records a live move. */
+/** Name of the file that records a live migration. */
 export const LIVE_FILE = 'live.json';
 const fileSchema = z.object({
   bootState: bootStateSchema.optional(),

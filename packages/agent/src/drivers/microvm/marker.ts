@@ -78,7 +78,7 @@ export interface StartCause {
   readonly generation: number;
   /** Whether it restarts because its process had ended. */
   readonly again: boolean;
-  /** Whether the dead-man's switch must end it. */
+  /** Whether the fencing watchdog must end it. */
   readonly fenced: boolean;
   /** Whether the guest counts as ready once it notifies its unit. */
   readonly notified?: boolean;

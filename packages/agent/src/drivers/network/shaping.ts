@@ -28,7 +28,7 @@ const FIRST_OWN_HANDLE = 0x7430;
 const WAITING_MIN = 100;
 const WAITING_MAX = 1_000;
 const PACKET_BYTES = 1_500;
-/** Most packets in a queue. They take the kernel's memory. */
+/** Maximum number of packets in a queue. They take the kernel's memory. */
 const PACKETS_MAX = 50_000;
 
 type Shape = BuiltIn | OwnProfile;

@@ -6,7 +6,7 @@ import { CLAIMS, LEASES } from './lan-tables.ts';
 import { run } from './programs.ts';
 import { TABLE } from './tables.ts';
 
-/** Most claims of one guest that count. */
+/** Maximum number of claims of one guest that count. */
 const CLAIMS_MAX = 8;
 const UNIT_MS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net';
 import { connectOwned, type ProcessSocket } from '../../base/owned-socket.ts';
 
-/** Most unread characters. More end the connection: a guest writes some of these lines, so they are not trusted. */
+/** Maximum number of unread characters. More end the connection: a guest writes some of these lines, so they are not trusted. */
 const UNREAD_MAX = 1_048_576;
 
 /** One connection, for one reader at a time. */

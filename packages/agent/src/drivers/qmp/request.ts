@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { LineSocket } from './line-socket.ts';
 
-/** Most characters of a reason that go into a message. */
+/** Maximum length of a reason that go into a message. */
 const REASON_MAX = 300;
 
 const answerSchema = z.object({

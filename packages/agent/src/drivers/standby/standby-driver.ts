@@ -36,7 +36,7 @@ import { type DiskSpace, HeldSpace, requireFreeSpace, storeSpace } from './held-
 
 /** Time in ms between two polls of the links. Someone may have deleted one. */
 const POLL_MS = 60_000;
-/** Most hosts that one attempt asks. */
+/** Maximum number of hosts that one attempt asks. */
 const PEERS_MAX = 4;
 /** Free space in bytes that a build must find. A guess for a small NixOS and its store disk. */
 const BUILD_BYTES = 2 * 2 ** 30;

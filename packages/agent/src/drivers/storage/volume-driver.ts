@@ -192,7 +192,7 @@ export class VolumeDriver implements VolumePort {
     return volumes.filter(({ mirror }) => mirror === undefined);
   }
 
-  /** Like {@link attach}, for the receiver of a live move. It gets new copies of the volumes that have no mirror. */
+  /** Like {@link attach}, for the receiver of a live migration. It gets new copies of the volumes that have no mirror. */
   async attachCopies(
     vm: Pick<DriverVm, 'epoch' | 'volumes'>,
     incoming: Incoming,

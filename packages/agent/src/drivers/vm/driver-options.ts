@@ -37,7 +37,7 @@ export interface MicrovmDriverOptions extends BuildSettings {
   readonly systemUnits?: string;
   readonly supervisor: 'auto' | SupervisorKind;
   /**
-   * Where VMs are registered with the dead-man's switch. Each membership has its own directory, so read this at each
+   * Where VMs are registered with the fencing watchdog. Each membership has its own directory, so read this at each
    * use.
    */
   readonly fence: FenceDirectory;
@@ -58,7 +58,7 @@ export interface MicrovmDriverOptions extends BuildSettings {
     VolumeDriver,
     'attach' | 'attachCopies' | 'observe' | 'imagePath' | 'store' | 'snapshots' | 'images'
   >;
-  /** For live moves. */
+  /** For live migrations. */
   readonly cluster?: () => LiveCluster | undefined;
   readonly secrets?: SecretDisks;
   /** The host's hardware, and the directory for the records of what VMs have of it. */

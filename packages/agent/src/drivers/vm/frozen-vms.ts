@@ -1,4 +1,4 @@
-/** The VMs that the dead-man's switch has frozen: finds them, thaws them, and counts the time that they have lost. */
+/** The VMs that the fencing watchdog has frozen: finds them, thaws them, and counts the time that they have lost. */
 import { bootMs } from '../../base/boot-clock.ts';
 import { readProcess } from '../../base/process-identity.ts';
 import { Slots } from '../../base/slots.ts';

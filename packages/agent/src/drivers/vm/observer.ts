@@ -242,7 +242,7 @@ export class Observer {
     const process = await inspect(name, claim.marker);
     const live = await observeLive(layout, name, process?.pid);
     const isTended = this.#polls % TEND_EVERY === 0;
-    // Asking QEMU may resume the guest, which must not happen during a freeze or a live move.
+    // Asking QEMU may resume the guest, which must not happen during a freeze or a live migration.
     if (process !== undefined && !frozen.has(name) && !isUnderWay(live.transfer)) {
       // A stop must learn soon that its guest cannot shut down.
       const isUrgent = claim.marker.run?.stopping === true || claim.marker.run?.unhealthySaid !== undefined;
@@ -323,7 +323,7 @@ export class Observer {
     void this.#stalled.ask(pid, () => this.#options.agents?.notePause({ name, pid }, false));
   }
 
-  /** The VM's registration with the dead-man's switch may have been removed along with its directory. */
+  /** The VM's registration with the fencing watchdog may have been removed along with its directory. */
   async #keepFenced(name: string, marker: Marker): Promise<void> {
     const vm = this.#watched.get(name);
     if (vm === undefined || vm.uid !== marker.uid) return;

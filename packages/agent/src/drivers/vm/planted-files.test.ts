@@ -146,7 +146,7 @@ for (const make of ['ln -s ../../private/text', 'ln -s ../../private', 'mkfifo',
   });
 }
 
-t.test("the dead-man's switch reads only root's notes", async (t) => {
+t.test("the fencing watchdog reads only root's notes", async (t) => {
   const { layout, fence, sh, start, asUser } = await setUp(t);
   const pid = await start();
   const startTicks = (await layout.managed('web', 'u')).run?.startTicks ?? '';

@@ -14,7 +14,7 @@ import { placeOf } from '../storage/volumes/volume-places.ts';
 
 /** Time in ms after which a VM is read again without a cause. */
 const FRESH_MS = 300_000;
-/** Most file descriptors of one process that are read. A hypervisor opens its disks early. */
+/** Maximum number of file descriptors of one process that are read. A hypervisor opens its disks early. */
 const DESCRIPTORS_MAX = 1024;
 /** Time in ms that a pool may hold up the check of all VMs, once. */
 const POOL_ANSWER_MS = 1000;

@@ -79,7 +79,7 @@ export class VmActions {
     this.#context = context;
   }
 
-  /** Performs an action. The signal aborts a build. `firings`: those of the dead-man's switch when the loop asked. */
+  /** Performs an action. The signal aborts a build. `firings`: those of the fencing watchdog when the loop asked. */
   async perform(action: DriverAction, signal: AbortSignal, firings = this.#context.fence.firings): Promise<void> {
     switch (action.type) {
       case 'build':

@@ -12,7 +12,7 @@ import type { ObjectChange } from '@n3x/core/model/object';
 import type { SecretsHost } from '../../secrets/secrets-host.ts';
 import { inSlices } from './reader.ts';
 
-/** Most losses that are followed at the same time. */
+/** Maximum number of losses that are followed at the same time. */
 const LOSSES_MAX = 8;
 /** A loss that is older than this, in ms, comes from a replay of the log. */
 const FRESH_MS = 60_000;

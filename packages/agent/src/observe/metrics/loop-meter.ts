@@ -9,7 +9,7 @@ import type { MsgHeartbeat, MsgHeartbeatResp } from '@n3x/core/raft/types';
 import { UNPLACEABLE_REASONS } from '@n3x/core/scheduler/feasible';
 import { Histogram, LONG } from './histogram.ts';
 
-/** Most writes that are timed at the same time. */
+/** Maximum number of writes that are timed at the same time. */
 const TIMED_MAX = 1024;
 /** Time in ms after which a heartbeat counts as lost. */
 const LOST_MS = 10_000;
@@ -183,7 +183,7 @@ export class LoopMeter {
     } else this.builds[outcome.reason === CANCELLED ? 'cancelled' : 'failed']++;
   }
 
-  /** Whether the dead-man's switch has frozen or ended the VM's last process. */
+  /** Whether the fencing watchdog has frozen or ended the VM's last process. */
   isFenced(name: string): boolean {
     return this.#fenced.has(name);
   }

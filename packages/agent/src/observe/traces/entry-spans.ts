@@ -3,7 +3,7 @@ import type { StorageWrite } from '@n3x/core/ports/storage';
 import type { TracedEntry } from '@n3x/core/ports/trace';
 import { childOf, type SpanContext, type SpanSink } from './span.ts';
 
-/** Most writes whose entries wait to be applied. */
+/** Maximum number of writes whose entries wait to be applied. */
 const WRITES_MAX = 1024;
 
 /** A write of entries to this host's log. */

@@ -7,7 +7,7 @@ import type { ObjectChange } from '@n3x/core/model/object';
 import { isHalted, type Vm } from '@n3x/core/model/vm';
 import { childOf, rootOf, type SpanContext, type SpanSink } from './span.ts';
 
-/** Most open traces. The oldest ones make room, since a VM may be pending for ever. */
+/** Maximum number of open traces. The oldest ones make room, since a VM may be pending for ever. */
 const OPEN_MAX = 4096;
 
 interface VmTrace {

@@ -14,7 +14,7 @@ import { repositoryLimits, waitForJob } from './jobs.ts';
 import { awaitsBackup, dataOf, hostsOf, ownBackup } from './present-data.ts';
 import { type Coming, inRestoreOrder, type Last, lastOfEach, namesakes, ofClusters } from './restore-choice.ts';
 
-/** Most jobs that it has not waited for. The cluster limits the active jobs, and forgets old ones. */
+/** Maximum number of jobs that it has not waited for. The cluster limits the active jobs, and forgets old ones. */
 const JOBS_MAX = 64;
 
 /** One run. */

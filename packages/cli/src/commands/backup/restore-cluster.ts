@@ -21,7 +21,7 @@ import { lastOfEach } from './restore-choice.ts';
 /** In ms: the longest wait for the new cluster's leader, and for the reports that follow its start or a restore. */
 const LEADER_MS = 120_000;
 const REPORT_MS = 15_000;
-/** Most VMs that an error names. */
+/** Maximum number of VMs that an error names. */
 const NAMED_MAX = 12;
 
 interface RestoreFlags extends TargetFiles, Pick<Flags, 'wait' | 'start' | 'dryRun'> {

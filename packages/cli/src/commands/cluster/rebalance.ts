@@ -6,7 +6,7 @@ import { parseWholeNumber } from '../../sdk/requests/number.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { waitForMove } from '../../wait/move-wait.ts';
 
-/** Most VMs that one plan moves. */
+/** Maximum number of VMs that one plan moves. */
 const PLAN_MAX = 64;
 
 /** `cluster rebalance [--dry-run] [--max N]`. */

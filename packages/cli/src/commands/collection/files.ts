@@ -15,9 +15,9 @@ import { printable } from '../../sdk/texts/printable.ts';
 import { inputName, readText } from '../../terminal/text-input.ts';
 import { documentsIn, type Found } from './documents.ts';
 
-/** Most directory entries that one command looks at. */
+/** Maximum number of directory entries that one command looks at. */
 const ENTRIES_MAX = 10_000;
-/** Most bytes of all objects as JSON. The API takes 1 MiB. */
+/** Maximum size in bytes of all objects as JSON. The API takes 1 MiB. */
 const BYTES_MAX = 1_048_000;
 const OURS = /\.(ya?ml|json)$/i;
 

@@ -16,7 +16,7 @@ import { readInput } from '../../terminal/text-input.ts';
 import { introduced, type ReachFlags, withFlags } from './settings.ts';
 import { showChange, tellShadow } from './verbs.ts';
 
-/** Most unanswered logins whose keys are kept. */
+/** Maximum number of unanswered logins whose keys are kept. */
 const PENDING_MAX = 16;
 
 /** The context of an earlier login of this user to this cluster. The new login replaces it. */

@@ -9,9 +9,9 @@ import type { Terminal } from '../../terminal/terminal.ts';
 import { ownVersion } from '../general/version.ts';
 import type { Gathered } from './gather.ts';
 
-/** Most bytes of all files before compression. The rest of 50 MB is for the manifest. */
+/** Maximum size in bytes of all files before compression. The rest of 50 MB is for the manifest. */
 const BYTES_MAX = 48_000_000;
-/** Most bytes that the archive adds to a file. */
+/** Maximum number of bytes that the archive adds to a file. */
 const OVERHEAD = 2048;
 
 /** The table of contents. */

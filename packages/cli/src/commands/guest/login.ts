@@ -28,7 +28,7 @@ export interface LoginOptions {
 export const OPEN_MS = 12_000;
 /** Time, in ms, in which a guest may still be starting its ssh server. */
 const YOUNG_MS = 60_000;
-/** The same for a guest with its own system, which may count as running while it is still in its firmware. */
+/** The same for an image-based guest, which may count as running while it is still in its firmware. */
 const BOOT_MS = 300_000;
 const RETRY_MS = 500;
 /** Phases before `running` that need no help. */

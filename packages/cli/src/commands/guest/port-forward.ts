@@ -20,7 +20,7 @@ export interface PortForwardOptions extends LoginOptions {
   readonly via: 'auto' | 'ssh' | 'network';
 }
 
-/** Most open connections of one local port. */
+/** Maximum number of open connections of one local port. */
 const CONNECTIONS_MAX = 1024;
 /** Time in ms in which the same note is not repeated. */
 const REPEAT_MS = 10_000;

@@ -12,7 +12,7 @@ import { type Findings, type ForeignDisk, MIB, type Part } from './foreign-vm.ts
 import { hasPlatformKey, linearTpmState, variablesSize } from './machine-state.ts';
 import type { Original } from './read.ts';
 
-/** Most bytes of variables or of a TPM's state, with the padding of their storage. */
+/** Maximum size in bytes of variables or of a TPM's state, with the padding of their storage. */
 const STATE_BYTES_MAX = 4 * MIB;
 const NOT_RAW = /\.(?:qcow2?|vmdk|vhdx?|vdi|gz|xz|zst|bz2)$/i;
 const IN_EXPORT = 'the export';

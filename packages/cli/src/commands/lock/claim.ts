@@ -10,7 +10,7 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseDuration } from '../../sdk/requests/duration.ts';
 import { parseWholeNumber } from '../../sdk/requests/number.ts';
 
-/** Most slots a lock may have; the API says so too. */
+/** Maximum number of slots of a lock; the API says so too. */
 const SLOTS_MAX = 128;
 /** Least time, in ms, between two requests of one who waits. */
 const ASK_AGAIN_MS = 200;

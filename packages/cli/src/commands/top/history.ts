@@ -11,7 +11,7 @@ import { parseSince } from '../../sdk/requests/duration.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { findEither } from '../../verbs/vm-or-set.ts';
 
-/** Most hosts, and most VMs, of one run. Each takes a request. */
+/** Maximum number of hosts, and of VMs, of one run. Each takes a request. */
 const SUBJECTS_MAX = 200;
 const AT_A_TIME = 8;
 

@@ -10,7 +10,7 @@ import { showSet } from '../../verbs/vm-or-set.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { deletedVolumesText } from './delete.ts';
 
-/** Most VMs of one set. */
+/** Maximum number of VMs of one set. */
 const REPLICAS_MAX = 256;
 
 /** Reads a number of VMs. Throws `UsageError`. */

@@ -5,7 +5,7 @@ import type { Connection, Dialer } from './dialer.ts';
 
 /** Head start in ms of each address over the next one. */
 const HEAD_START_MS = 400;
-/** Most addresses in an error. */
+/** Maximum number of addresses in an error. */
 const NAMED_MAX = 3;
 
 /** One URL of the remote API. */

@@ -1,4 +1,4 @@
-/** The flags of a VM that boots its own system, and the defaults that follow from them. */
+/** The flags of an image-based VM, and the defaults that follow from them. */
 import type { ImageView } from '@n3x/core/api/image-routes';
 import {
   BOOT_DEVICES,

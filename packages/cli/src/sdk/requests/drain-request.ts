@@ -14,7 +14,7 @@ export interface DrainOptions {
   readonly wait?: boolean;
 }
 
-/** Most VMs that leave at the same time, and the longest deadline in seconds, as the API has them. */
+/** Maximum number of VMs that leave at the same time, and the longest deadline in seconds, as the API has them. */
 const PARALLEL_MAX = 256;
 const DEADLINE_MAX_SECONDS = 604_800;
 

@@ -37,9 +37,9 @@ export interface RolloutFlags extends RolloutRuleFlags {
   readonly testOnly?: true;
 }
 
-/** Most hosts of one rollout, as the API has it. */
+/** Maximum number of hosts of one rollout, as the API has it. */
 const HOSTS_MAX = 1024;
-/** Most slots of a lock, as the API has it. */
+/** Maximum number of slots of a lock, as the API has it. */
 const LOCK_SLOTS_MAX = 128;
 const WEEK_SECONDS = 604_800;
 const DAY_SECONDS = 86_400;

@@ -15,10 +15,10 @@ import {
   YAMLParseError,
 } from 'yaml';
 
-/** Most values that the aliases of one text may add. A long string counts as several. */
+/** Maximum number of values that the aliases of one text may add. A long string counts as several. */
 const EXPANSION_MAX = 500_000;
 const CHARACTERS_PER_VALUE = 32;
-/** Most lists and maps within each other. */
+/** Maximum number of lists and maps within each other. */
 const DEPTH_MAX = 100;
 const TOO_DEEP = 'it is nested too deeply';
 

@@ -14,7 +14,7 @@ export function bootOrderText(order: Boot['order']): string {
   return order.map((device) => BOOT_NAMES[device]).join(', then ');
 }
 
-/** The fields of `vm show` for a VM that boots its own system. */
+/** The fields of `vm show` for an image-based VM. */
 export function machineFields({ identity }: VmView, boot: Boot): [string, string][] {
   const firmware = FIRMWARE_NAMES[boot.firmware];
   const devices = `${boot.diskBus} disks, ${boot.nic} network${boot.tpm ? ', TPM' : ''}`;

@@ -8,7 +8,7 @@ export function moveText({ moving }: VmView): string | undefined {
   return moving !== undefined && 'step' in moving ? liveText(moving) : undefined;
 }
 
-/** The live move that has brought it to its host. */
+/** The live migration that has brought it to its host. */
 export function arrivalOf({ arrival, assignment }: VmView): VmView['arrival'] {
   return arrival?.epoch === assignment?.epoch ? arrival : undefined;
 }

@@ -14,7 +14,7 @@ import { existsAlready, type Preview, showNotes, type Task } from './resource.ts
 
 /** Time in ms in which another change can join the last one. tofu's -parallelism limits their number. */
 const GATHER_MS = 15;
-/** Most plans for one change, while deletions or other runs change the collection too. */
+/** Maximum number of plans for one change, while deletions or other runs change the collection too. */
 const ATTEMPTS_MAX = 20;
 /** The first and the longest time in ms between two of them. */
 const RETRY_MS = [20, 1000] as const;

@@ -9,7 +9,7 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import type { BackupJob } from '../../model/backup-job.ts';
 import type { BackupSchedule } from '../../model/backup-schedule.ts';
 
-/** Most exports and imports of one host at a time. */
+/** Maximum number of exports and imports of one host at a time. */
 const FILES_MAX = 4;
 /** A schedule's next backup waits this many ms for the one before it, and then runs beside it. */
 const PATIENCE_MS = 10 * 60_000;

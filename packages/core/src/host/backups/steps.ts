@@ -27,7 +27,7 @@ import { missingCopies, rewrittenCopies } from './copy-plan.ts';
 const SNAPSHOT_MS = 12 * 3_600_000;
 const REPORT_MS = 10 * 60_000;
 const TEST_MS = 120 * 60_000;
-/** Most snapshots that one action copies. */
+/** Maximum number of snapshots that one action copies. */
 const COPIES_MAX = 500;
 
 /** A job that this run of n3xd has begun. */

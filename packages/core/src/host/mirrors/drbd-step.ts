@@ -69,7 +69,7 @@ function stepWithoutImage(known: Mirrored, hostId: number, setUp: MirrorWork): M
   return { problem: `its image is missing, and the one on ${link.peer?.host} is behind: bring the disk back` };
 }
 
-/** Whether a live move to the peer is under way. Only then may there be two primaries. */
+/** Whether a live migration to the peer is under way. Only then may there be two primaries. */
 function isMovingLive({ vm, link }: Resource): boolean {
   const move = vm && moveOf(vm);
   return move?.live !== undefined && move.targetId === link.peer?.hostId;

@@ -1,4 +1,4 @@
-/** A live move of a VM on a mirror, in the log and on both hosts. */
+/** A live migration of a VM on a mirror, in the log and on both hosts. */
 import t from 'tap';
 import { clientOf, MirrorLab, there } from '../../machine/mirror/test-cluster.ts';
 import { RUNNER } from '../../machine/move/test-live.ts';

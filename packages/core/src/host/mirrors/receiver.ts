@@ -1,4 +1,4 @@
-/** The target of a live move opens the VM's mirrors beside their owner. Its process writes nothing before the hand-over. */
+/** The target of a live migration opens the VM's mirrors beside their owner. Its process writes nothing before the hand-over. */
 import { incomingEpoch, type Mirrored, mirrored } from '../../machine/mirror/mirrored.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';

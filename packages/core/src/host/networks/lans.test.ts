@@ -74,7 +74,7 @@ t.test('a bridge must exist, has one network, and leaves the addresses to the ro
     spec: { source },
     allocation,
   } = vm();
-  assert(source.kind === 'inline', 'it is from flags');
+  assert(source.kind === 'inline', 'it is a generated VM');
   t.match(
     Object.values(networkFiles(source, allocation)).flat().join(' '),
     '[Network] DHCP=ipv4 [DHCPv4] ClientIdentifier=mac SendRelease=false',

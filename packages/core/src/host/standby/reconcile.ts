@@ -13,7 +13,7 @@ import { driverVm } from '../vm/want.ts';
 
 /** A failed copy is repeated this often before the cluster hears of it. */
 const QUIET_ATTEMPTS = 3;
-/** Most releases in progress. */
+/** Maximum number of releases in progress. */
 const RELEASES_MAX = 32;
 
 /** The failed attempts at the last action for a VM. */

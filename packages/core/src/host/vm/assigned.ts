@@ -67,7 +67,7 @@ export function reconcileAssigned(pass: Pass, vm: Vm): void {
 
   const isFrozen = found?.frozen === true && !isNameTaken && found.managed?.epoch === assignment.epoch;
   if (isFrozen && input.lease.problem === null) {
-    // A frozen guest cannot shut down, so all work waits for the thaw. With a broken dead-man's switch, none would come.
+    // A frozen guest cannot shut down, so all work waits for the thaw. With a broken fencing watchdog, none would come.
     reportStatus(pass, vm, SEEN_FROZEN);
   } else if (inProgress !== undefined) {
     reportProgress(pass, vm, inProgress, found);

@@ -27,6 +27,6 @@ t.test('without an agent, only a boot ends the warning about earlier keys', asyn
     ).seen.message;
   t.match(messageOf(vm, 1, 0), /keys still open it/);
   t.equal(messageOf(vm, 2, 0), '');
-  t.match(messageOf(moved, 2, 0), /keys may still open it/, 'a live move is no boot');
+  t.match(messageOf(moved, 2, 0), /keys may still open it/, 'a live migration is no boot');
   t.equal(messageOf(moved, 2, 1), '');
 });

@@ -10,7 +10,7 @@ interface Turn {
   readonly nowMs: number;
 }
 
-/** Whether the guest has booted since its keys changed. Undefined if a live move hides that: it starts a process too. */
+/** Whether the guest has booted since its keys changed. Undefined if a live migration hides that: it starts a process too. */
 function hasBootedSince(
   vm: Vm,
   { generation, restarts }: NonNullable<Vm['keyChange']>,

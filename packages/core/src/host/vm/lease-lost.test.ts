@@ -55,7 +55,7 @@ t.test('a VM that stays needs no lease', async (t) => {
   t.ok(host.settle().includes('start web'));
 });
 
-t.test('what the switch has ended starts again with the next lease, and no restart policy counts it', async (t) => {
+t.test('what the watchdog has ended starts again with the next lease, and no restart policy counts it', async (t) => {
   const host = running({ restart: { policy: 'never' } });
   host.driver.fence('web');
   host.lease = LAPSED;

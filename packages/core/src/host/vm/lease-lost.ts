@@ -1,6 +1,6 @@
 /**
- * VMs of a host without a lease. A VM that the dead-man's switch has frozen goes on when its host has a lease again, unless
- * the log has given it away. If the switch ended a VM, no restart policy counts that, and the VM starts again.
+ * VMs of a host without a lease. A VM that the fencing watchdog has frozen goes on when its host has a lease again, unless
+ * the log has given it away. If the watchdog ended a VM, no restart policy counts that, and the VM starts again.
  */
 
 import type { LeaseState } from '../../lease/host-lease.ts';

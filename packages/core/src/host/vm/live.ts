@@ -1,5 +1,5 @@
 /**
- * The rules of both hosts in a live move. A guest that may be paused goes on only where the applied state assigns it, and
+ * The rules of both hosts in a live migration. A guest that may be paused goes on only where the applied state assigns it, and
  * only after the stream has ended there. A host that loses patience asks the log to end the move, and waits.
  */
 
@@ -31,10 +31,10 @@ import { type Clocks, driverVm } from './want.ts';
 /** Time in ms that a source waits for the hand-over after it has let go. */
 const HAND_OVER_MS = 5_000;
 
-/** A host's report about a live move. */
+/** A host's report about a live migration. */
 export type LiveReport = MoveCommand<'vmMoveStreaming' | 'vmHandedOver' | 'vmArrived'>;
 
-/** What to do for a VM in a live move. Empty: wait. */
+/** What to do for a VM in a live migration. Empty: wait. */
 export interface LiveStep {
   readonly action?: DriverAction | undefined;
   readonly report?: LiveReport;
@@ -115,7 +115,7 @@ function resumeStep({ backoff, nowMs }: Turn, vm: Vm, move: number): LiveStep | 
   };
 }
 
-/** The step for a VM that is assigned to this host. Undefined when no live move concerns it. */
+/** The step for a VM that is assigned to this host. Undefined when no live migration concerns it. */
 export function liveStep(turn: Turn, vm: Vm, found: ObservedVm | undefined): LiveStep | undefined {
   const stream = streamOf(vm);
   const epoch = vm.assignment?.epoch ?? 0;
@@ -129,7 +129,7 @@ export function liveStep(turn: Turn, vm: Vm, found: ObservedVm | undefined): Liv
   return { report: { type: 'vmArrived', ...about(turn, vm, epoch), ...(transfer ? pause : { isLost: true }) } };
 }
 
-/** Why the target of a live move is not ready for the stream; undefined when it is. */
+/** Why the target of a live migration is not ready for the stream; undefined when it is. */
 export function receiverHold({ state, hostId, networks, lease }: Turn, vm: Vm): Omit<VolumeHold, 'reason'> | undefined {
   if (streamWaits(state, vm)) return { phase: 'building', message: 'waits for a snapshot' };
   if (isFenced(vm.spec) && lease.nowMs >= lease.untilMs) {

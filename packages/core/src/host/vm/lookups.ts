@@ -14,7 +14,7 @@ import { CANCELLED, type DriverAction, type DriverOutcome } from '../../ports/dr
 import type { SourcesCommand } from './sources.ts';
 import { driverVm } from './want.ts';
 
-/** Most lookups in progress. One repository that hangs must not stop the others. */
+/** Maximum number of lookups in progress. One repository that hangs must not stop the others. */
 const LOOKUPS_MAX = 4;
 /** Time in ms after which a VM goes on without an answer. The leader's disk may hang. */
 const PATIENCE_MS = 600_000;

@@ -139,7 +139,7 @@ export class ModelDriver {
     delete vm.said;
   }
 
-  /** The dead-man's switch kills the process of a VM. */
+  /** The fencing watchdog kills the process of a VM. */
   fence(name: string): void {
     const vm = this.vms.get(name);
     if (vm?.process === undefined) return;

@@ -65,7 +65,7 @@ export function clearOrphan(pass: Pass, found: ObservedVm): void {
 
 /**
  * Whether a process is kept for the return of its VM. It must be frozen. A daemon that was stalled may not have seen the
- * freeze yet, so it waits for a few polls. A process that still executes then has escaped the dead-man's switch.
+ * freeze yet, so it waits for a few polls. A process that still executes then has escaped the fencing watchdog.
  */
 function awaitsReturn({ input, result }: Pass, found: ObservedVm): boolean {
   const { state, hostId, nowMs, freezeWaits } = input;

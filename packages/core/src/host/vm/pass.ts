@@ -68,7 +68,7 @@ export interface Reconciliation {
   readonly removed: readonly VmRemoved[];
   /** VMs that are moving here and are built, or cannot be built. */
   readonly built: readonly VmMoveBuilt[];
-  /** Reports about live moves. */
+  /** Reports about live migrations. */
   readonly live: readonly LiveReport[];
   /** VMs that need other host ports, because other programs use theirs. */
   readonly ports: readonly VmPortsInUse[];
@@ -165,7 +165,7 @@ export function reportStatus(pass: Pass, vm: Vm, seen: Seen, gate?: TrialResult)
   }
 }
 
-/** Adds a step of either side of a live move. */
+/** Adds a step of either side of a live migration. */
 export function addLiveStep(pass: Pass, vm: Vm, step: LiveStep): void {
   const { input, result } = pass;
   if (step.action !== undefined) result.actions.push(withCpu(input, vm, step.action));

@@ -10,7 +10,7 @@ import { clusterPins } from '../../model/sources.ts';
 import type { Vm } from '../../model/vm.ts';
 import { namedPins } from './sources.ts';
 
-/** Most hosts that are asked for one path. */
+/** Maximum number of hosts that are asked for one path. */
 const PEERS_MAX = 16;
 /** How many of them may be the hosts of other VMs with that source. */
 const USERS_MAX = 4;

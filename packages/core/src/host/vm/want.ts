@@ -133,7 +133,7 @@ function step(action: DriverAction, name: string, backoff: BackoffView, nowMs: n
   return due ? { action, seen: status } : { seen: status };
 }
 
-/** The order to stop a VM. A guest that is frozen, crashed, or paused for a live move cannot answer, so it is killed immediately. */
+/** The order to stop a VM. A guest that is frozen, crashed, or paused for a live migration cannot answer, so it is killed immediately. */
 export function stopOf(name: string, uid: string, timeoutSeconds: number, observed: ObservedVm): DriverAction {
   return {
     type: 'stop',

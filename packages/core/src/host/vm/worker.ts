@@ -33,11 +33,11 @@ import { needsNoQuorum } from './without-quorum.ts';
 
 /** Time in ms after which the driver hears again which sources to keep, and repeats a copy that failed. */
 const KEEP_MS = 60_000;
-/** Most foreign microVMs that are reported. */
+/** Maximum number of foreign microVMs that are reported. */
 const OTHERS_MAX = 64;
-/** Most VMs in one report. */
+/** Maximum number of VMs in one report. */
 const REPORTS_PER_COMMAND = 256;
-/** Most results of lookups on their way into the log. */
+/** Maximum number of results of lookups on their way into the log. */
 const ANSWERS_MAX = 64;
 
 function actionName(action: DriverAction): string {
@@ -270,7 +270,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     const found = isPlain ? others : JSON.stringify([others, pools, unrecorded]);
     const from = [host, this.#info, this.#networks.facts, commandFormat, isBroken, problem, found];
     if (from.every((part, at) => part === this.#agreed[at])) return;
-    // A restart of n3xd must not make the host lose its trunk, its bridges or its dead-man's switch for a moment.
+    // A restart of n3xd must not make the host lose its trunk, its bridges or its fencing watchdog for a moment.
     const { trunk, bridges, blockedNetworks } = host.facts ?? {};
     const fence = isBroken ? { works: false, message: problem ?? '' } : (this.#info.facts.fence ?? host.facts?.fence);
     const { setAside = host.facts?.setAside ?? [], ...detected } = this.#info.facts;

@@ -49,7 +49,7 @@ export interface VolumeReconciliation {
   readonly proposals: VolumeProposal[];
 }
 
-/** Most volumes in one report. */
+/** Maximum number of volumes in one report. */
 const REPORTS_PER_COMMAND = 256;
 const MIB = 1_048_576;
 
@@ -79,7 +79,7 @@ function isNewestKnown({ volume, vm }: NonNullable<ReturnType<typeof volumeOf>>)
   return vm === undefined ? !('deleting' in volume && volume.deleting === true) : !hasRunWithCopy(vm);
 }
 
-/** Whether a live move has the volume on this host. Its receiver may open the copy again, so even its name must stay. */
+/** Whether a live migration has the volume on this host. Its receiver may open the copy again, so even its name must stay. */
 function isReceived(state: ClusterState, hostId: number, uid: string): boolean {
   const vm = volumeOf(state, uid)?.vm;
   return vm !== undefined && (streamOf(vm)?.targetId === hostId || isArriving(vm));

@@ -17,15 +17,15 @@ const FEED_BYTES = { least: 2 * 1024, usual: 8 * 1024, most: 256 * 1024 };
 const LINK_MS = 300;
 /** Time in ms without a large feed after which a high limit no longer holds. Others may share the link by then. */
 const STALE_MS = 5_000;
-/** Most feeds of each {@link Line} in one tick. A relay whose ticks come late thus sends fewer, and keeps its time for leases. */
+/** Maximum number of feeds of each {@link Line} in one tick. A relay whose ticks come late thus sends fewer, and keeps its time for leases. */
 const FEEDS_PER_TICK = 20;
 /** Payload bytes of all feeds in one tick. */
 const BYTES_PER_TICK = 2 * 1024 * 1024;
-/** Most feeds in one tick for which no agent has asked. */
+/** Maximum number of feeds in one tick for which no agent has asked. */
 const UNASKED_PER_TICK = 12;
 /** With more agents there are no such feeds, because a round of them would bring the entries little sooner than the heartbeats. */
 const UNASKED_AGENTS_MAX = 200;
-/** Most agents that get a snapshot at the same time. */
+/** Maximum number of agents that get a snapshot at the same time. */
 const SNAPSHOTS_MAX = 16;
 /** Least time in ms between two encodings of the whole state, however often agents ask. */
 const ENCODE_MS = 1_000;

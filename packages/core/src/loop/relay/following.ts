@@ -13,7 +13,7 @@ import { GIVE_UP_MS } from '../snapshot-sender.ts';
 import { RelayChoice, type RelayView } from './choice.ts';
 import type { RelayParts } from './parts.ts';
 
-/** Most time in ms between two heartbeats. Each goes out with a renewal, so it must come just before that is due. */
+/** Maximum time in ms between two heartbeats. Each goes out with a renewal, so it must come just before that is due. */
 const BEAT_MS = 1_400;
 /** Time in ms between two messages to a spare relay, which show whether its connection still works. */
 export const SPARE_MS = 10_000;
@@ -31,7 +31,7 @@ const NEARLY_SMALL = 1.25;
 const PAUSE_MS = 400;
 /** Hosts from which on agents are a crowd: what all of them do together can overload a server. */
 const CROWD_HOSTS = 67;
-/** Most unconfirmed heartbeats that are remembered. */
+/** Maximum number of unconfirmed heartbeats that are remembered. */
 const BEATS_KEPT = 32;
 
 /** One agent, for as long as it follows relays. Times are monotonic, in ms. */

@@ -14,7 +14,7 @@ const LEAST_BYTES = 16 * 1024;
 const LEAST_BYTES_PER_MS = 24;
 /** An agent lags if it lacks an entry that is so many ms old. */
 const LAG_MS = CONTROL_OPTIONS.lostAfterMs;
-/** Most agents that may lag without slowing the others down, even if they are the majority. */
+/** Maximum number of agents that may lag without slowing the others down, even if they are the majority. */
 const FEW_AGENTS = 8;
 /** Time in ms for which an unused part of that rate is kept, to bridge two ticks. */
 const SAVED_MS = 100;

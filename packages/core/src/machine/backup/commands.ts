@@ -16,7 +16,7 @@ import { vmNameSchema } from '../../model/vm-name.ts';
 import { declaredVolumeSchema, volumeSizeSchema } from '../../model/volume.ts';
 import { hostId, uid } from '../command-fields.ts';
 
-/** Most vanished backups that one prune reports. The next one reports more. */
+/** Maximum number of vanished backups that one prune reports. The next one reports more. */
 export const VANISHED_MAX = 256;
 
 const yes = z.literal(true).optional();
@@ -46,7 +46,7 @@ const restore = z.strictObject({
   stateVersion: since(6, 'omit', stateVersionSchema.optional()),
   /** Default: the first revision. */
   hardware: hardwareRevisionSchema.optional(),
-  /** Of a VM that boots its own system. */
+  /** Of an image-based VM. */
   identity: since(6, 'refuse', bootIdentitySchema.optional()),
   /** `spec` has the real sizes of the volumes. The VM's spec gets these, from before they grew. */
   specSizes: since(6, 'omit', z.array(volumeSizeSchema).max(VOLUMES_MAX).optional()),

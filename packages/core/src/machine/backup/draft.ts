@@ -84,7 +84,7 @@ export interface RestoreRefusal {
   readonly isBrief?: boolean;
 }
 
-/** Most hosts whose reasons an error names. */
+/** Maximum number of hosts whose reasons an error names. */
 const HOSTS_SHOWN = 3;
 /** For this many minutes a host that is away is expected back, so no rule is dropped because of it. */
 const AWAY_MINUTES = 5;

@@ -14,7 +14,7 @@ import { buildCauses } from '../vm/spec-changes.ts';
 import { inPlaceProblem, isLost } from './in-place.ts';
 import { activeJobs } from './queue.ts';
 
-/** Most fields that a note names. */
+/** Maximum number of fields that a note names. */
 const FIELDS_NAMED = 4;
 
 /** Why a VM without a host could not start on this one, once its data is there. */

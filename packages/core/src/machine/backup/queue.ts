@@ -7,7 +7,7 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { no, type Verdict } from '../verdict.ts';
 
-/** Most jobs of one project that wait or run. */
+/** Maximum number of jobs of one project that wait or run. */
 const ACTIVE_MAX = 256;
 /** Number of ended jobs that the cluster keeps. */
 const ENDED_KEPT = 200;

@@ -42,7 +42,7 @@ export function placeVolumes(tx: Transaction, vm: Vm, host: Host): Verdict {
   return done();
 }
 
-/** The identity for a VM that boots its own system. It gives up a machine type that its host lacks. */
+/** The identity for an image-based VM. It gives up a machine type that its host lacks. */
 export function restoredMachine(
   { spec, uid, identity }: Pick<SavedVm, 'spec' | 'uid' | 'identity'>,
   { name, facts }: Host,

@@ -13,7 +13,7 @@ import type { BackupCommand } from './commands.ts';
 /** Scheduled backups within this many ms share one state, so that a thousand VMs do not store it a thousand times. */
 const SHARED_MS = 10 * 60_000;
 const KEEP = { last: 3, days: 7 } as const;
-/** Most clusters or states that an error names. */
+/** Maximum number of clusters or states that an error names. */
 const NAMED_MAX = 10;
 
 /** Whether a backup job stores the cluster's state after its VM. */

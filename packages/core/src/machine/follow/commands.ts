@@ -19,7 +19,7 @@ import { hostId } from '../command-fields.ts';
 
 const message = z.string().max(FOLLOW_TEXT_MAX);
 
-/** Most VMs in one `followBuilt`. */
+/** Maximum number of VMs in one `followBuilt`. */
 export const BUILT_BATCH = 256;
 
 /** What a request of a follow has to wait for. `turns`: its guests must restart one after the other. */

@@ -28,7 +28,7 @@ export function aboutFollow({ name }: Pick<Follow, 'name'>): { kind: 'follow'; n
   return { kind: 'follow', name };
 }
 
-/** Most objects that a message names. */
+/** Maximum number of objects that a message names. */
 const NAMED = 4;
 
 const ENDINGS = {

@@ -40,7 +40,7 @@ export type Next =
   | { readonly type: 'replan' | 'begin' | 'goOn' | 'hostsDone' | 'passed' | 'stepsDone' | 'returned' }
   | { readonly type: 'fail'; readonly message: string };
 
-/** Most objects that a message names. */
+/** Maximum number of objects that a message names. */
 const NAMED = 4;
 
 function wait(on: Awaited, message: string): Next {

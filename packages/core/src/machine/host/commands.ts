@@ -16,11 +16,11 @@ import { hostId, uid } from '../command-fields.ts';
 const peerId = z.string().min(1).max(128);
 const addresses = z.array(z.string().max(256)).max(16);
 
-/** Most VMs that get an event when a failure is compared with its forecast. */
+/** Maximum number of VMs that get an event when a failure is compared with its forecast. */
 export const COMPARED_MAX = 64;
 const compared = { held: z.boolean(), message: z.string().max(256) };
 
-/** Most hosts in each list of `hostStatesCompared`. */
+/** Maximum number of hosts in each list of `hostStatesCompared`. */
 export const FINDINGS_MAX = 1024;
 
 /** The commands about hosts and their join tokens. */
@@ -73,7 +73,7 @@ export const HOST_COMMANDS = [
     cause: since(6, 'omit', restartCauseSchema.optional()),
   }),
   /**
-   * The restart lease that was promised at `index` is over. `back`: the host has armed its dead-man's switch for a
+   * The restart lease that was promised at `index` is over. `back`: the host has armed its fencing watchdog for a
    * normal lease, or has nothing fenced. `overdue`: a leader has seen it expire, which is final whoever leads.
    * `off`: the host goes down, and all its guests have ended.
    */

@@ -10,7 +10,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { revokeKey } from '../user/key.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 
-/** Most revoked keys that a result names. */
+/** Maximum number of revoked keys that a result names. */
 const NAMED = 32;
 
 /** Records a former host. Returns false if that is no news. */

@@ -57,7 +57,7 @@ export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'
     ...(isOff === undefined ? {} : { isOff }),
   };
   tx.put({ ...host, drain, cordonedSinceMs: host.cordonedSinceMs ?? tx.atMs, generation: host.generation + 1 });
-  // An evacuation does not wait for a live move, unless that must not become a cold one.
+  // An evacuation does not wait for a live migration, unless that must not become a cold one.
   const isSlow = (vm: Vm): boolean => mode === 'evacuate' && moveOf(vm)?.live !== undefined && !moveOf(vm)?.live?.only;
   for (const vm of [...tx.state.vmsOnHost(host.id)].filter(isSlow).sort((a, b) => (a.name < b.name ? -1 : 1))) {
     giveUp(tx, vm, 'its host is evacuated, so it migrates offline');

@@ -21,9 +21,9 @@ import { unsettleVolumes } from '../volume/volumes.ts';
 import type { HostCommand } from './commands.ts';
 import { distrust, rememberHost } from './compromised.ts';
 
-/** Most VMs or hosts named in one message. */
+/** Maximum number of VMs or hosts named in one message. */
 const SHOWN = 8;
-/** Most names in the details of a refusal. */
+/** Maximum number of names in the details of a refusal. */
 const KEPT = 64;
 
 /**

@@ -5,7 +5,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 
-/** Most tokens that are kept. Above that, used and expired ones are removed, oldest first. */
+/** Maximum number of tokens that are kept. Above that, used and expired ones are removed, oldest first. */
 export const TOKEN_LIMIT = 1024;
 
 /** The oldest token that is used or expired. */

@@ -7,7 +7,7 @@ import type { RolloutHost } from '../../model/rollout-host.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 
-/** Most holders named in a message. */
+/** Maximum number of holders named in a message. */
 const SHOWN_HOLDERS = 4;
 
 /** The lock as the subject of an event. */

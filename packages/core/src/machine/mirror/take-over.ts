@@ -28,7 +28,7 @@ export function takeOver<V extends VmVolume | StoredVolume>(tx: Transaction, vol
   return { ...volume, place: { hostId: host.id, host: host.name, since: tx.index }, mirror: next };
 }
 
-/** Whether the receiver of the live move with this index has opened the mirror of a volume, and the log knows that. */
+/** Whether the receiver of the live migration with this index has opened the mirror of a volume, and the log knows that. */
 export function isOpenToReceiver(state: ClusterState, { mirror }: VmVolume, move: number): boolean {
   return state.table('mirror').get(mirror?.name ?? '')?.incoming?.epoch === move;
 }

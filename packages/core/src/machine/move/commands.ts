@@ -8,7 +8,7 @@ import { volumeUidSchema } from '../../model/volume.ts';
 import { weighingSchema } from '../../model/weighing.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
-/** Most VMs that one plan moves. */
+/** Maximum number of VMs that one plan moves. */
 export const REBALANCE_MAX = 64;
 
 /** One move of a plan. Valid only while the VM has the assignment from `epoch`. */
@@ -52,17 +52,17 @@ export const MOVE_COMMANDS = [
     uid,
     index: z.int(),
     failure: z.string().max(256).optional(),
-    /** For a live move: the runner that it has. */
+    /** For a live migration: the runner that it has. */
     runner: since(6, 'omit', z.string().max(512).optional()),
   }),
-  /** One of the two hosts of a live move reports progress, or ends the move with a failure. */
+  /** One of the two hosts of a live migration reports progress, or ends the move with a failure. */
   z.strictObject({
     type: z.literal('vmMoveStreaming'),
     ...OF_MOVE,
     progress: liveProgressSchema.optional(),
     failure: z.string().max(256).optional(),
   }),
-  /** The source of a live move has let go, and the paused process `pid` on the target has the whole guest. */
+  /** The source of a live migration has let go, and the paused process `pid` on the target has the whole guest. */
   z.strictObject({ type: z.literal('vmHandedOver'), ...OF_MOVE, pid: z.int() }),
   /** A guest that was handed over goes on, or its process has ended. */
   z.strictObject({

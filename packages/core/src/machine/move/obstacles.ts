@@ -1,4 +1,4 @@
-/** What rules a live move out. Each reason is a text to follow "because". */
+/** What rules a live migration out. Each reason is a text to follow "because". */
 
 import { CDROM_FAILED, CHANGING_CDROM, EFI_VOLUME, TPM_VOLUME } from '../../model/boot-limits.ts';
 import { flagsText, offersFlag } from '../../model/cpu-choice.ts';
@@ -17,7 +17,7 @@ import { wantedBuild } from '../../model/wanted-build.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
-const BLOCKING_FIELDS = VM_FIELDS.filter(({ mayBlockLiveMove }) => mayBlockLiveMove);
+const BLOCKING_FIELDS = VM_FIELDS.filter(({ mayBlockLiveMigration }) => mayBlockLiveMigration);
 
 const OBSTACLE_TEXTS: Readonly<Record<Exclude<SpecObstacle, 'hypervisor'>, string>> = {
   architecture: 'it is a guest for aarch64, and only guests for x86_64 migrate live',

@@ -1,5 +1,5 @@
 /**
- * The log's part of a live move. Exactly one entry ends the step `stream`: the hand-over, or anything else that ends the
+ * The log's part of a live migration. Exactly one entry ends the step `stream`: the hand-over, or anything else that ends the
  * move. Hosts let a paused guest go on only after they have applied that entry.
  */
 
@@ -47,7 +47,7 @@ export function streamWaits(state: ClusterState, vm: Vm): boolean {
   return isArriving(vm) || vmVolumes(vm).some((volume) => snapshotsOf(state, volume).some(isPending));
 }
 
-/** Ends a live move, and records why. */
+/** Ends a live migration, and records why. */
 export function failLive(tx: Transaction, vm: Vm, { index, targetId = 0 }: Move, why: string, isUnfit?: true): Verdict {
   const message = `its live migration to ${hostNameOf(tx.state, targetId)} was given up: ${why}`.slice(0, 256);
   const moveFailure = { hostId: targetId, message, atMs: tx.atMs, liveIndex: index, ...(isUnfit && { isUnfit }) };

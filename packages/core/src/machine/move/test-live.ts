@@ -1,4 +1,4 @@
-/** A cluster for tests of live moves. */
+/** A cluster for tests of live migrations. */
 import type { Processor } from '../../model/live.ts';
 import { type Move, moveOf } from '../../model/move.ts';
 import type { VmSpecInput, VmStatus } from '../../model/vm.ts';
@@ -70,8 +70,8 @@ export class LiveCluster extends DataCluster {
   }
 }
 
-/** Plays one live move, and returns the types of the commands that had an effect. */
-export function playLiveMove(): ReadonlySet<string> {
+/** Plays one live migration, and returns the types of the commands that had an effect. */
+export function playLiveMigration(): ReadonlySet<string> {
   const lab = new LiveCluster();
   const of = lab.stream();
   lab.apply({ type: 'vmMoveStreaming', ...of, progress: { part: 'disks', doneMib: 1, totalMib: 2 } });

@@ -20,7 +20,7 @@ import { sweepImages, wantImage, whyNotServed } from './images.ts';
 
 /** Lifetime in ms of an install's token. It is of no use to another key. */
 const TOKEN_MS = 7 * 86_400_000;
-/** Most tokens of one install. */
+/** Maximum number of tokens of one install. */
 const TOKENS_MAX = 16;
 
 type Accept = NetbootCommand<'installAccept'>;

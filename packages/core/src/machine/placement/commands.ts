@@ -5,7 +5,7 @@ import { vmNameSchema } from '../../model/vm-name.ts';
 import { weighingSchema } from '../../model/weighing.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
-/** Most VMs that may be preempted for one VM. */
+/** Maximum number of VMs that may be preempted for one VM. */
 export const PREEMPT_MAX = 64;
 
 /** Commands that choose the host of a VM. */

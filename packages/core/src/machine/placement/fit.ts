@@ -42,7 +42,7 @@ export type Misfit =
   | { readonly rule: 'unreported' }
   /** Another cluster or another host left a microVM with the same name there. */
   | { readonly rule: 'taken'; readonly name: string }
-  /** Its dead-man's switch cannot be armed, so nothing may run there under a lease. */
+  /** Its fencing watchdog cannot be armed, so nothing may run there under a lease. */
   | { readonly rule: 'fence'; readonly why: string }
   | { readonly rule: 'labels'; readonly missing: readonly string[] }
   | {
@@ -58,7 +58,7 @@ export type Misfit =
   | { readonly rule: 'claim'; readonly device: string; readonly usedBy: string; readonly isLeaving: boolean }
   /** It lacks the programs, the trunk or the bridge for an interface of the VM. A plain bridge has no `network`. */
   | ({ readonly rule: 'network'; readonly network?: string } & LinkProblem)
-  /** It lacks a program or the firmware for a VM that boots its own system, or the CPU that a VM has chosen. */
+  /** It lacks a program or the firmware for an image-based VM, or the CPU that a VM has chosen. */
   | ({ readonly rule: 'qemu' } & QemuProblem)
   | ({ readonly rule: 'vcpu' } & Shortage)
   | ({ readonly rule: 'memory' } & Shortage)

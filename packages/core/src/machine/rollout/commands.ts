@@ -7,7 +7,7 @@ import { since } from '../../model/since.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
-/** Most VMs in one step `overdue`. */
+/** Maximum number of VMs in one step `overdue`. */
 export const OVERDUE_MAX = 256;
 
 const index = z.int().min(1);

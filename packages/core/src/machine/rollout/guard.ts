@@ -11,7 +11,7 @@ import { inForce } from '../in-force.ts';
 import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** Most names in one message. */
+/** Maximum number of names in one message. */
 const SHOWN = 8;
 
 /** Names as text, the first few of them. */

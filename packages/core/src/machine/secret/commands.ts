@@ -11,9 +11,9 @@ import {
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { hostId } from '../command-fields.ts';
 
-/** Most new wraps of one secret in one command. */
+/** Maximum number of new wraps of one secret in one command. */
 export const WRAPS_PER_COMMAND = 64;
-/** Most secrets in one `secretWrap`. */
+/** Maximum number of secrets in one `secretWrap`. */
 export const SECRETS_PER_COMMAND = 16;
 
 const name = vmNameSchema;

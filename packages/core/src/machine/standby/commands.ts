@@ -4,7 +4,7 @@ import { STANDBY_MAX, standbyReportFields } from '../../model/standby.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { hostId, uid } from '../command-fields.ts';
 
-/** Most VMs in one command. */
+/** Maximum number of VMs in one command. */
 export const STANDBY_BATCH = 256;
 
 const choiceSchema = z.strictObject({ name: vmNameSchema, uid, hostIds: z.array(hostId).max(STANDBY_MAX) });

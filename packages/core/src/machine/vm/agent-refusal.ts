@@ -4,7 +4,7 @@ import { FIRST_HARDWARE, hardwareOf } from '../../model/hardware-revision.ts';
 import type { Vm } from '../../model/vm.ts';
 import { no, type Verdict } from '../verdict.ts';
 
-/** In the first hardware revision, a guest from flags has an agent only for its mounted volumes. A module may add one. */
+/** In the first hardware revision, a generated guest has an agent only for its mounted volumes. A module may add one. */
 export function agentRefusal(vm: Pick<Vm, 'name' | 'spec' | 'hardware'>): Verdict | undefined {
   const { source, readiness, health } = vm.spec;
   if (readiness.type !== 'agent' && health?.probe?.type !== 'agent') return undefined;

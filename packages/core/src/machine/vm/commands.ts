@@ -7,7 +7,7 @@ import { vmNameSchema } from '../../model/vm-name.ts';
 import { snapshotIdSchema } from '../../model/volume.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
-/** Most ports in one report. */
+/** Maximum number of ports in one report. */
 const PORTS_IN_USE_MAX = 256;
 
 /** Kills the guest without a shutdown. */

@@ -89,7 +89,7 @@ t.test('a host that is removed is out only once its leases have ended', (t) => {
   t.end();
 });
 
-t.test("what is fenced goes only where the dead-man's switch works", (t) => {
+t.test('what is fenced goes only where the fencing watchdog works', (t) => {
   const cluster = new SampleCluster();
   cluster.join('n2', { facts: { fence: { works: false, message: 'systemd-run is missing' } } });
   cluster.members([1, 2]);

@@ -17,7 +17,7 @@ import { graceSecondsOf } from './grace.ts';
 import { removeVm } from './vm.ts';
 
 /**
- * Whether the dead-man's switch freezes the VM. Otherwise it kills it. An n3xd before format 6 would never thaw a guest, and
+ * Whether the fencing watchdog freezes the VM. Otherwise it kills it. An n3xd before format 6 would never thaw a guest, and
  * one before format 7 would close the mirrors of a frozen one.
  */
 export function freezes(state: ClusterState, vm: Vm): boolean {

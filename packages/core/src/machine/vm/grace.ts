@@ -19,7 +19,7 @@ export function graceSecondsOf(
   return isWaived || guestsOff === true ? 0 : Math.max(vm.spec.hostLossGraceSeconds ?? 0, vm.formerGraceSeconds ?? 0);
 }
 
-/** Time in ms, on its host's clock, that the VM keeps running after the dead-man's switch has fired. */
+/** Time in ms, on its host's clock, that the VM keeps running after the fencing watchdog has fired. */
 export function graceMsOnHost(state: ClusterState, { spec }: Vm): number {
   const { clockError } = leaseTimingOf(state.cluster?.settings);
   return Math.floor(((spec.hostLossGraceSeconds ?? 0) * 1000 * (1 - clockError)) / (1 + clockError));

@@ -1,4 +1,4 @@
-/** The identity with which a VM with its own system begins. */
+/** The identity with which an image-based VM begins. */
 import { isMachineVolume } from '../../model/boot-limits.ts';
 import type { Vm, VmSpec } from '../../model/vm.ts';
 import { inForce } from '../in-force.ts';

@@ -1,4 +1,4 @@
-/** Remembers the keys that a VM with its own system has lost, because any copy of its disk may bring them back. */
+/** Remembers the keys that an image-based VM has lost, because any copy of its disk may bring them back. */
 import { haveSameKeys, keysOf, keysWithout } from '../../model/guest-keys.ts';
 import { REMOVED_KEYS_MAX } from '../../model/ssh-key.ts';
 import { bootOf, type Vm, type VmSpec } from '../../model/vm.ts';

@@ -41,9 +41,9 @@ import { forceRestart, forceStop } from './force.ts';
 import { firstIdentity } from './identity.ts';
 import { macRefusal } from './macs.ts';
 
-/** Most differences named in a message. */
+/** Maximum number of differences named in a message. */
 const SHOWN_DIFFERENCES = 6;
-/** Most differences listed in the details. */
+/** Maximum number of differences listed in the details. */
 const KEPT_DIFFERENCES = 64;
 /** Longest text of a differing value in the details. */
 const KEPT_TEXT = 256;

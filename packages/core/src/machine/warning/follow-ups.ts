@@ -8,7 +8,7 @@ import { intervalMs, isFilling, testedVms } from '../backup/follow-up-due.ts';
 import { goodIn, scheduledOf } from '../backup/record.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** Most VMs that a message names. */
+/** Maximum number of VMs that a message names. */
 const VMS_NAMED = 5;
 const LATE = `more than ${OVERDUE_HOURS} hours late`;
 const JOBS = 'see `n3xctl backup job list`';

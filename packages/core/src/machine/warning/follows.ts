@@ -12,7 +12,7 @@ import { outcomeText } from '../follow/endings.ts';
 import { keyProblem, nextOf, retriesBuilds } from '../follow/next.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** Most hosts, guests or notes that one warning names. */
+/** Maximum number of hosts, guests or notes that one warning names. */
 const NAMED = 3;
 /** A window opens at least once a week. */
 const WINDOW_MS = 8 * DAY_MS;

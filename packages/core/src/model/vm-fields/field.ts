@@ -16,7 +16,7 @@ import type { VmSpec } from '../vm.ts';
  */
 export type Change = 'immediate' | 'agent' | 'build' | 'system' | 'start' | Note;
 
-/** The settings that rule a live move out. The first of a VM is named. */
+/** The settings that rule a live migration out. The first of a VM is named. */
 export const SPEC_OBSTACLES = ['hypervisor', 'architecture', 'device', 'userNetwork', 'routedTap'] as const;
 /** One of them. */
 export type SpecObstacle = (typeof SPEC_OBSTACLES)[number];
@@ -41,7 +41,7 @@ export interface Row<Value> {
   readonly rollback: 'restored' | 'kept' | ((earlier: VmSpec) => boolean);
   /** Its value in the test of a backup, which has no network and must not affect other VMs. */
   readonly test: 'kept' | ((value: Value) => Value);
-  readonly blocksLiveMove: false | ((value: Value) => SpecObstacle | undefined);
+  readonly blocksLiveMigration: false | ((value: Value) => SpecObstacle | undefined);
   /** A sentence for each way in which it reaches beyond the VM: into its host, or into other projects. */
   readonly privileged: false | ((value: Value, approvals: Approvals, spec: VmSpec) => Iterable<string>);
   /** Whether a support bundle also removes its text from logs and messages. */
@@ -65,7 +65,7 @@ export interface SpecPart<Part> {
 export interface VmField {
   readonly path: readonly string[];
   readonly isPrivate: boolean;
-  readonly mayBlockLiveMove: boolean;
+  readonly mayBlockLiveMigration: boolean;
   readonly mayBePrivileged: boolean;
   valueIn(spec: VmSpec): unknown;
   changeIn(spec: VmSpec): Change;
@@ -79,7 +79,7 @@ export interface VmField {
 function fieldOf<Part extends object, Key extends keyof Part & string>(
   { path, read, write }: SpecPart<Part>,
   key: Key,
-  { change, clone, rollback, test, blocksLiveMove, privileged, isPrivate, absent }: Row<Part[Key]>,
+  { change, clone, rollback, test, blocksLiveMigration, privileged, isPrivate, absent }: Row<Part[Key]>,
 ): VmField {
   const withValue = (spec: VmSpec, part: Part, value: Part[Key]): VmSpec => {
     const changed = { ...part, [key]: value };
@@ -89,7 +89,7 @@ function fieldOf<Part extends object, Key extends keyof Part & string>(
   return {
     path: [...path, key],
     isPrivate,
-    mayBlockLiveMove: blocksLiveMove !== false,
+    mayBlockLiveMigration: blocksLiveMigration !== false,
     mayBePrivileged: privileged !== false,
     valueIn: (spec) => read(spec)?.[key] ?? absent,
     changeIn: (spec) => (typeof change === 'function' ? change(spec) : change),
@@ -111,7 +111,7 @@ function fieldOf<Part extends object, Key extends keyof Part & string>(
     },
     obstacleIn(spec) {
       const part = read(spec);
-      return part === undefined || blocksLiveMove === false ? undefined : blocksLiveMove(part[key]);
+      return part === undefined || blocksLiveMigration === false ? undefined : blocksLiveMigration(part[key]);
     },
     privilegesIn(spec, approvals) {
       const part = read(spec);

@@ -1,6 +1,6 @@
 /**
  * Every field of a VM's spec, with the decisions about it. A field without a row fails the type check. `apply` reads this
- * table, so a change of an existing row's `change`, `clone`, `rollback` or `blocksLiveMove` needs a new command format.
+ * table, so a change of an existing row's `change`, `clone`, `rollback` or `blocksLiveMigration` needs a new command format.
  */
 import type { Boot } from '../boot.ts';
 import { DEFAULT_READINESS } from '../health.ts';
@@ -25,7 +25,7 @@ const BUILT = {
   clone: 'kept',
   rollback: 'restored',
   test: 'kept',
-  blocksLiveMove: false,
+  blocksLiveMigration: false,
   privileged: false,
   isPrivate: false,
 } as const;
@@ -41,7 +41,7 @@ const FOR_GUEST = { ...POLICY, rollback: 'restored' } as const;
 const BORROWED = {
   ...BUILT,
   test: () => undefined,
-  blocksLiveMove: (list: readonly unknown[] = []) => (list.length > 0 ? 'device' : undefined),
+  blocksLiveMigration: (list: readonly unknown[] = []) => (list.length > 0 ? 'device' : undefined),
 } as const;
 
 /** The evaluation of a user's own flake decides its size. The spec only reserves room until then. */
@@ -71,7 +71,7 @@ const FLAKE: Rows<Extract<VmSpec['source'], { kind: 'flake' }>> = {
 
 const INLINE: Rows<InlineSource, Exclude<keyof InlineSource, 'boot'>> = {
   kind: BUILT,
-  hypervisor: { ...BUILT, blocksLiveMove: (name) => (name === 'qemu' ? undefined : 'hypervisor') },
+  hypervisor: { ...BUILT, blocksLiveMigration: (name) => (name === 'qemu' ? undefined : 'hypervisor') },
   nixpkgs: { ...OF_SYSTEM, privileged: ofInput },
   microvm: { ...OF_SYSTEM, privileged: ofInput },
   modules: { ...OF_SYSTEM, privileged: ofModules },
@@ -80,7 +80,7 @@ const INLINE: Rows<InlineSource, Exclude<keyof InlineSource, 'boot'>> = {
     ...BUILT,
     clone: clonedInterfaces,
     test: () => [],
-    blocksLiveMove: networkObstacle,
+    blocksLiveMigration: networkObstacle,
     privileged: ofInterfaces,
   },
   forwards: { ...BUILT, clone: clonedForwards, test: () => [], privileged: ofForwards },
@@ -154,7 +154,7 @@ const PLACEMENT: Rows<VmSpec['placement']> = {
   host: POLICY,
   requireLabels: { ...POLICY, test: () => ({}) },
   system: { ...FOR_GUEST, test: 'kept' },
-  emulate: { ...BUILT, blocksLiveMove: (emulate) => emulate && 'architecture' },
+  emulate: { ...BUILT, blocksLiveMigration: (emulate) => emulate && 'architecture' },
   features: { ...FOR_GUEST, test: 'kept' },
   near: POLICY,
   apart: POLICY,

@@ -55,7 +55,7 @@ export class RunModel {
   readonly kinds: readonly MessageKind[];
   /** Number of messages by type. */
   readonly typeCounts: readonly number[];
-  /** Most messages in one slice of one host. */
+  /** Maximum number of messages in one slice of one host. */
   readonly #longestUs: number;
   readonly #appliesOf: readonly { readonly at: readonly number[]; readonly index: readonly number[] }[];
 

@@ -15,14 +15,14 @@ import { hostField, NAME, optionsOf } from '../common-fields.ts';
 import { type Field, type Form, lineOf, type Step, step } from '../form.ts';
 import { itemStep } from './lists.ts';
 
-/** The choice of a bus, for a VM that boots its own system. */
+/** The choice of a bus, for an image-based VM. */
 function busField({ spec }: VmView, initial?: string): Field | false {
   const boot = bootOf(spec.source);
   const options = boot && [['', `As its other disks: ${boot.diskBus}`] as const, ...optionsOf(DISK_BUSES)];
   return options !== undefined && { name: 'bus', label: 'Bus', options, initial };
 }
 
-/** The mount point. A guest with its own system needs cloud-init for it. */
+/** The mount point. An image-based guest needs cloud-init for it. */
 function mountField({ spec }: VmView, initial?: string): Field | false {
   const boot = bootOf(spec.source);
   const hint = boot

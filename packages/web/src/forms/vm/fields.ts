@@ -10,7 +10,7 @@ import { MORE, optionsOf } from '../common-fields.ts';
 import { type Field, type Flags, linesOf, type Option, type Values } from '../form.ts';
 import { hintOf, labelOf } from './labels.ts';
 
-/** Where a guest comes from: its own system, a flake, or the NixOS that n3x writes. */
+/** Where a guest comes from: an image, a flake, or the NixOS that n3x writes. */
 export type Guest = 'own' | 'flake' | 'nixos';
 
 /** Flags that need a file or a set, and flags that only a form's own fields offer. */

@@ -17,7 +17,7 @@ import { some } from '../../parts/words.ts';
 import { filesButton } from '../files-button.ts';
 import { formButton } from '../form-button.ts';
 
-/** Most ended jobs in the table. */
+/** Maximum number of ended jobs in the table. */
 const JOBS_SHOWN = 5;
 
 const addTarget = (primary: boolean) =>

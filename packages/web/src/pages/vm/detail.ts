@@ -72,7 +72,7 @@ function notesCard(vm: VmView): View {
   );
 }
 
-/** Only a guest that boots its own system from a disk can become a template. */
+/** Only an image-based guest that boots from a disk can become a template. */
 function templateButton(vm: VmView): View {
   const { name, spec, volumes = [] } = vm;
   if (spec.source.kind !== 'inline' || spec.source.boot === undefined || volumes.every(isMachineVolume)) return null;

@@ -6,7 +6,7 @@ import { roughSizeMib } from '@n3x/core/model/quantity';
 import { box, code, dim, type View } from '../../parts/elements.ts';
 import { objectLink } from '../../parts/objects.ts';
 
-/** The fields for the source of a guest that Nix builds, or for the machine of one that boots its own system. */
+/** The fields for the source of a guest that Nix builds, or for the machine of an image-based one. */
 export function sourceFields(vm: VmView): Record<string, View> {
   const { source } = vm.spec;
   const data = Object.fromEntries((vm.data ?? []).map(({ title, message }) => [title, message]));

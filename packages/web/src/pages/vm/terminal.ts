@@ -6,7 +6,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { guestSocket } from '../../api/guest-socket.ts';
 import { badge, box, button, dim, type Tone, type View } from '../../parts/elements.ts';
 
-/** Most bytes in one frame. A paste may be longer. */
+/** Maximum number of bytes in one frame. A paste may be longer. */
 const FRAME_MAX = 16_384;
 
 // xterm.js creates style elements, and has no option for the nonce that the content security policy demands.

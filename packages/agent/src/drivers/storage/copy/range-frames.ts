@@ -18,13 +18,13 @@ import type { ByteRange } from '../pools/pool-driver.ts';
 import { copyHeaderSchema, framed, parse } from './copy-frames.ts';
 import { endOf } from './ranges.ts';
 
-/** Most bytes in a block, the unit of comparisons. */
+/** Maximum number of bytes in a block, the unit of comparisons. */
 export const BLOCK_BYTES = 64 * 1024;
-/** Most bytes in the blocks of one `read`. */
+/** Maximum number of bytes in the blocks of one `read`. */
 export const READ_BYTES = 1_048_576;
-/** Most blocks in one `read`. */
+/** Maximum number of blocks in one `read`. */
 export const READ_BLOCKS = 256;
-/** Most ranges in each list of one answer. */
+/** Maximum number of ranges in each list of one answer. */
 export const MAP_RANGES = 2_048;
 /** Bytes of a digest, and of the key for digests. */
 export const TAG_BYTES = 16;
@@ -83,7 +83,7 @@ const SCHEMAS = {
   ranges: z.object({ end: bytesSchema, data: rangesSchema, changes: rangesSchema }),
   close: z.object({}),
   closed: z.object({}),
-  /** In place of `open`: the stream belongs to a live move. The source repeats this if it agrees. */
+  /** In place of `open`: the stream belongs to a live migration. The source repeats this if it agrees. */
   live: z.object({ vm: z.string(), move: z.int(), purpose: z.string() }),
 };
 type Messages = { [Kind in keyof typeof SCHEMAS]: z.infer<(typeof SCHEMAS)[Kind]> };
@@ -91,7 +91,7 @@ const PARSERS: { [Kind in keyof Messages]: z.ZodType<Messages[Kind]> } = SCHEMAS
 
 /** The target's first message. */
 export type Opening = Messages['open'];
-/** One of the streams of a live move. */
+/** One of the streams of a live migration. */
 export type LiveLink = Messages['live'];
 /** The source's first answer. */
 export type ImageFacts = Messages['facts'];

@@ -7,7 +7,7 @@ import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { type FoundMirror, tool } from './engine.ts';
 
-/** Most bytes that one program moves. Between two of them, the work checks its room. */
+/** Maximum number of bytes that one program moves. Between two of them, the work checks its room. */
 export const STEP_BYTES = 1024 ** 3;
 const STEP_TIMEOUT_MS = 3_600_000;
 /** The exit code of flock when a program of an earlier n3xd still has the lock. */

@@ -2,7 +2,7 @@
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import type { ByteRange } from './pool-driver.ts';
 
-/** Most extents in one list. A file with more counts as unknown. */
+/** Maximum number of extents in one list. A file with more counts as unknown. */
 const EXTENTS_MAX = 2_000_000;
 const LIST_TIMEOUT_MS = 600_000;
 

@@ -1,4 +1,4 @@
-/** The copies of volumes that the receiver of a live move fills. */
+/** The copies of volumes that the receiver of a live migration fills. */
 
 import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import type { HostVolume } from '@n3x/core/model/volume';

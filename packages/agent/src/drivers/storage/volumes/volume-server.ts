@@ -28,7 +28,7 @@ export interface VolumeServerOptions {
   readonly maySendSnapshot: (readerId: NodeId, id: string) => string | undefined;
   /** An image of this host; undefined when the reader is not to get it. */
   readonly imageFor?: (readerId: NodeId, id: string) => Promise<PooledImage> | undefined;
-  /** What takes a stream of a live move; undefined when nothing waits for it. */
+  /** What takes a stream of a live migration; undefined when nothing waits for it. */
   readonly liveLink?: (readerId: NodeId, link: LiveLink) => ((duplex: Duplex) => void) | undefined;
   /** Speed limit for data that leaves this host. */
   readonly pace: Pace;

@@ -1,4 +1,4 @@
-/** Makes the runners of VMs that boot their own system, and what those find in their state directory at a start. */
+/** Makes the runners of image-based VMs, and what those find in their state directory at a start. */
 import { inlineOf } from '@n3x/core/guest/flake-writer';
 import type { Boot } from '@n3x/core/model/boot';
 import type { Built } from '@n3x/core/model/built';

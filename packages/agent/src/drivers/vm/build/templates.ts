@@ -13,11 +13,11 @@ import { exists } from '../../../base/files.ts';
 import { Slots } from '../../../base/slots.ts';
 import { readNotes } from '../../microvm/runner.ts';
 
-/** Most templates that are remembered. */
+/** Maximum number of templates that are remembered. */
 const REMEMBERED = 1024;
-/** Most runners of other hosts that are asked for, before a template is built instead. */
+/** Maximum number of runners of other hosts that are asked for, before a template is built instead. */
 const ASKED = 2;
-/** Most entries of a module's source that are searched. A larger source counts as one that reads the values. */
+/** Maximum number of entries of a module's source that are searched. A larger source counts as one that reads the values. */
 const SEARCHED = 5000;
 
 /** A template, or the reason why the modules allow none. */

@@ -1,5 +1,5 @@
 /**
- * The words between the two daemons of a live move, in their order:
+ * The words between the two daemons of a live migration, in their order:
  *
  *     target   ready      its QEMU waits, with these CPU features and this store disk. The `based` volumes have begun as snapshots
  *     source   compare    QEMU notes all writes from now on, so those may be brought up to date

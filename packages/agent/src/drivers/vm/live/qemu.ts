@@ -1,4 +1,4 @@
-/** What both sides of a live move ask of QEMU (qemu-qmp-ref(7)). */
+/** What both sides of a live migration ask of QEMU (qemu-qmp-ref(7)). */
 
 import { TPM_VOLUME } from '@n3x/core/model/boot-limits';
 import { isCrash } from '@n3x/core/model/run-state';

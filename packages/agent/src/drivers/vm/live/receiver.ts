@@ -1,4 +1,4 @@
-/** The target's side of a live move. */
+/** The target's side of a live migration. */
 
 import type { Duplex } from 'node:stream';
 import { describeError } from '@n3x/core/base/errors';

@@ -1,4 +1,4 @@
-/** The source's side of a live move. */
+/** The source's side of a live migration. */
 
 import { bootMs } from '../../../base/boot-clock.ts';
 import { ownJobs, removeMirrors } from '../../guests/disk-mirrors.ts';

@@ -1,11 +1,11 @@
-/** One side of one live move, for as long as this daemon runs. */
+/** One side of one live migration, for as long as this daemon runs. */
 
 import { describeError } from '@n3x/core/base/errors';
 import type { Transfer } from '@n3x/core/ports/live';
 import type { Pace } from '../../../base/pace.ts';
 import type { VolumeSource } from '../../storage/copy/copy-link.ts';
 
-/** What a live move needs of the cluster. */
+/** What a live migration needs of the cluster. */
 export interface LiveCluster {
   source(hostId: number): VolumeSource;
   hasQuorum(): boolean;

@@ -1,4 +1,4 @@
-/** The live moves of a host. The code for their two sides loads on demand. */
+/** The live migrations of a host. The code for their two sides loads on demand. */
 
 import type { Duplex } from 'node:stream';
 import { describeError } from '@n3x/core/base/errors';

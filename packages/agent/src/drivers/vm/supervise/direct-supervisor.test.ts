@@ -141,7 +141,7 @@ t.test('the time to shut down can be shortened meanwhile', async (t) => {
 });
 
 t.test(
-  'what is fenced carries the mark of the dead-man’s switch, with its helpers, and starts before the deadline only',
+  'what is fenced carries the mark of the fencing watchdog, with its helpers, and starts before the deadline only',
   async (t) => {
     const { runner, supervisor, fence, marker, read } = await setUp(t, {
       'virtiofsd-run': 'echo "fs $N3X_FENCE" >>marks; exec sleep 1000',
@@ -172,17 +172,17 @@ t.test(
   },
 );
 
-t.test('a VM killed by the dead-man’s switch has not ended on its own, but any other killed VM has', async (t) => {
+t.test('a VM killed by the fencing watchdog has not ended on its own, but any other killed VM has', async (t) => {
   const { runner, supervisor, fence, marker, layout } = await setUp(t, { 'microvm-run': 'exec sleep 1000' });
   for (const [by, fenced] of [
-    ['the switch', true],
+    ['the watchdog', true],
     ['the kernel', true],
     ['the kernel', false],
   ] as const) {
     await fence.write('deadline', String(Math.floor(bootMs() / 10) + 60_000));
     await supervisor.start('vm', runner, { restarts: 0, generation: 1, again: false, fenced });
     const { run } = await marker();
-    if (by === 'the switch') await fence.write('ended', `1 1\n${run?.pid} ${run?.startTicks}`);
+    if (by === 'the watchdog') await fence.write('ended', `1 1\n${run?.pid} ${run?.startTicks}`);
     process.kill(run?.pid ?? 0, 'SIGKILL');
     await eventually(async () => (await marker()).run === null);
     const isOwn = by === 'the kernel';

@@ -70,7 +70,7 @@ const HELPERS = [
 /** Options of a direct supervisor. */
 export interface DirectSupervisorOptions {
   readonly layout: Layout;
-  /** The dead-man's switch of the current membership. */
+  /** The fencing watchdog of the current membership. */
   readonly fence: FenceDirectory;
   /** Variables added to the environment of runners. */
   readonly environment: () => Readonly<Record<string, string>>;
@@ -263,7 +263,7 @@ export class DirectSupervisor implements Supervisor {
   }
 
   /**
-   * Tells the dead-man's switch to spare processes that still carry its mark from an earlier time. The mark cannot be
+   * Tells the fencing watchdog to spare processes that still carry its mark from an earlier time. The mark cannot be
    * removed.
    */
   async #spare(name: string, processes: readonly ListedProcess[]): Promise<void> {
@@ -282,7 +282,7 @@ export class DirectSupervisor implements Supervisor {
     if (fenced && fence.knows('spared', String(run.pid))) await fence.unspare(run.pid);
     if (fenced ? fence.knows('processes', name) : fence.knows('spared', String(run.pid))) return;
     if (!fenced) return await this.#spare(name, [process]);
-    // A process that was started under the switch carries its mark. A process that was taken over must be listed.
+    // A process that was started under the watchdog carries its mark. A process that was taken over must be listed.
     if (!(await carries(run.pid, FENCE_VARIABLE, fence.id))) await fence.listProcess(name, process);
   }
 

@@ -19,7 +19,7 @@ export interface Exit {
   readonly signal: string | null;
 }
 
-/** Whether the dead-man's switch ended the last process of a VM. */
+/** Whether the fencing watchdog ended the last process of a VM. */
 export async function hasLostLease(layout: Layout, name: string): Promise<boolean> {
   return await layout.has(name, LEASE_LOST_FILE);
 }

@@ -29,7 +29,7 @@ export interface RunningProcess {
 export interface Supervisor {
   readonly kind: SupervisorKind;
   /**
-   * Starts the `current` runner. Resolves once its process runs. If `cause.fenced`, the dead-man's switch is told about
+   * Starts the `current` runner. Resolves once its process runs. If `cause.fenced`, the fencing watchdog is told about
    * the VM before the process exists.
    */
   start(name: string, runner: string, cause: StartCause): Promise<void>;
@@ -51,7 +51,7 @@ export interface Supervisor {
   /** Releases the process of a VM that n3x no longer manages. The process keeps running. */
   letGo(name: string, run: Run | null): Promise<void>;
   /**
-   * Restores the registration of a running VM with the dead-man's switch, in case the host has lost it. Call it
+   * Restores the registration of a running VM with the fencing watchdog, in case the host has lost it. Call it
    * repeatedly.
    */
   keepFenced(name: string, marker: Marker, rules: UnitRules): Promise<void>;
@@ -67,7 +67,7 @@ export interface Supervisor {
   tend(name: string): Promise<void>;
 }
 
-/** The run as the dead-man's switch lists it for freezing; undefined when it must kill the VM. */
+/** The run as the fencing watchdog lists it for freezing; undefined when it must kill the VM. */
 export function freezable(run: Run | null, { fenced, freezes, graceMs = 0 }: UnitRules): FreezableRun | undefined {
   if (!fenced || freezes !== true || run?.pid == null || run.startTicks === null) return undefined;
   return { pid: run.pid, startTicks: run.startTicks, id: run.unmarked === true ? '' : run.id, graceMs };

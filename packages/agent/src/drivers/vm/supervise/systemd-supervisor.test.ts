@@ -316,7 +316,7 @@ t.test('what the guest told its unit', async (t) => {
   t.match(await supervisor.notified('web'), { ok: false, said: 'notify: microvm@web.service is inactive' });
 });
 
-t.test('the dead-man’s switch knows a fenced unit before it starts, and a late unit does not start', async (t) => {
+t.test('the fencing watchdog knows a fenced unit before it starts, and a late unit does not start', async (t) => {
   const { supervisor, runner, directory, fence, log } = await setUp(t);
   const unit = 'microvm@web.service';
   await supervisor.start('web', runner, { ...cause(0), fenced: true });
@@ -339,11 +339,11 @@ t.test('the dead-man’s switch knows a fenced unit before it starts, and a late
   await supervisor.stop('web', 0);
 });
 
-t.test('a unit ended by the dead-man’s switch has not ended on its own', async (t) => {
+t.test('a unit ended by the fencing watchdog has not ended on its own', async (t) => {
   const { supervisor, runner, marker, pid, fence, layout } = await setUp(t);
   await supervisor.start('web', runner, { ...cause(0), fenced: true });
   const listed = await fence.read(join('units', 'microvm@web.service'));
-  t.equal(listed, `${await pid()} ${(await marker()).run?.startTicks}`, 'the switch knows its process');
+  t.equal(listed, `${await pid()} ${(await marker()).run?.startTicks}`, 'the watchdog knows its process');
   await fence.write('ended', listed ?? '');
   process.kill(await pid(), 'SIGKILL');
   await eventually(async () => {

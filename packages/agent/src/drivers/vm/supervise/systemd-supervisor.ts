@@ -55,7 +55,7 @@ const FOLLOW_MS = 86_400_000;
 /** Options of a systemd supervisor. */
 export interface SystemdSupervisorOptions {
   readonly layout: Layout;
-  /** The dead-man's switch of the current membership. */
+  /** The fencing watchdog of the current membership. */
   readonly fence: FenceDirectory;
   readonly log: (event: string, fields: Readonly<Record<string, unknown>>) => void;
   /** Variables added to the environment of runners. */
@@ -118,7 +118,7 @@ export class SystemdSupervisor implements Supervisor {
       const why = started.code === 0 ? await this.#waitStarted(name, conditionAt) : started.stderr.trim();
       if (why !== undefined) {
         await this.#systemctl(['stop', '--no-block', unitOf(name)]);
-        // It stays registered with the dead-man's switch, because some of its processes may still be ending.
+        // It stays registered with the fencing watchdog, because some of its processes may still be ending.
         await this.#over(name, undefined);
         throw new DriverFailure('StartFailed', `${unitOf(name)} does not start: ${why}`, true);
       }
@@ -303,7 +303,7 @@ export class SystemdSupervisor implements Supervisor {
     if (why !== undefined) this.#log('microvm.unitNotChanged', { vm: name, error: why });
   }
 
-  /** Tells the switch which process is the VM's, so that it can say whether it has ended that. */
+  /** Tells the watchdog which process is the VM's, so that it can say whether it has ended that. */
   async #listMain(name: string, run: Run | null): Promise<void> {
     const unit = unitOf(name);
     const main = run?.pid == null || run.startTicks === null ? undefined : { pid: run.pid, startTicks: run.startTicks };
@@ -403,7 +403,7 @@ export class SystemdSupervisor implements Supervisor {
     // again. Until its turn comes, its conditions count as unmet and were never checked.
     const skipped = ({ conditionAt, conditionMet }: UnitState) =>
       !conditionMet && conditionAt !== '0' && conditionAt !== checkedBefore;
-    // No process will start any more: the dead-man's switch stopped the unit, or a unit that it needs has failed.
+    // No process will start any more: the fencing watchdog stopped the unit, or a unit that it needs has failed.
     const givenUp = (state: UnitState) => state.active === 'inactive' && !state.hasJob;
     const started = await this.#waitFor(
       name,

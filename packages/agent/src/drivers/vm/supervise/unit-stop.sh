@@ -9,7 +9,7 @@ read -r stat <"/proc/$MAINPID/stat" || exit 0
 case ${stat##*) } in T*) exit 0 ;; esac
 # A guest that is still booting misses the request, and so does a QEMU that serves another client.
 while [ -e "/proc/$MAINPID" ]; do
-  # A guest with its own system may ignore the power button. n3xd may be gone, so this asks the agent itself.
+  # An image-based guest may ignore the power button. n3xd may be gone, so this asks the agent itself.
   if [ -S agent.sock ]; then
     { printf '\377{"execute":"guest-shutdown"}\n'; sleep 2; } | timeout 3 socat - UNIX-CONNECT:agent.sock >/dev/null 2>&1 &
   fi

@@ -18,7 +18,7 @@ import {
 import { lastBackupAtMs } from './last-backup.ts';
 import { marksOf, type Subject } from './subject.ts';
 
-/** Most hosts to probe. All voters fit. */
+/** Maximum number of hosts to probe. All voters fit. */
 const PEERS_MAX = 8;
 
 interface Target {

@@ -16,7 +16,7 @@ export interface Running {
   readonly state: ClusterState | undefined;
   readonly hasQuorum: boolean;
   isConnected(hostId: number): boolean;
-  /** Whether the dead-man's switch has frozen this VM here. */
+  /** Whether the fencing watchdog has frozen this VM here. */
   isFrozen(vm: string): boolean;
   /** The watch of its disks. What a check finds through it also updates the warnings. */
   readonly disks?: DiskHealth;

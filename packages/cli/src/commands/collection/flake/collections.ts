@@ -24,7 +24,7 @@ import type { References, Source } from './source.ts';
 
 /** The version of the output that this build reads. */
 const VERSION = 1;
-/** Most bytes of one collection as JSON. The API takes 1 MiB. */
+/** Maximum size in bytes of one collection as JSON. The API takes 1 MiB. */
 const BYTES_MAX = 1_048_000;
 const MIB = 1_048_576;
 

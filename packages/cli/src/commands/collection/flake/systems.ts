@@ -12,7 +12,7 @@ import type { Allocation, InlineSource, VmSpec } from '@n3x/core/model/vm';
 import type { Terminal } from '../../../terminal/terminal.ts';
 import type { Programs } from './programs.ts';
 
-/** Most derivations on disk. Beyond that, the half that was used least recently goes. */
+/** Maximum number of derivations on disk. Beyond that, the half that was used least recently goes. */
 const REMEMBERED_MAX = 4096;
 const DERIVATION = /^\/\S+\.drv$/;
 const RUNNER = 'config.microvm.declaredRunner.drvPath';

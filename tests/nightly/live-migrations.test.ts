@@ -1,4 +1,4 @@
-/** A hundred live moves over one login, and each fault in each phase on each side. */
+/** A hundred live migrations over one login, and each fault in each phase on each side. */
 import t from 'tap';
 import { FAULTS, PHASES, SIDES, strike } from '../hosts/live/faults.ts';
 import { startScene } from '../hosts/live/scene.ts';

@@ -1,4 +1,4 @@
-/** Live moves between real daemons, beside two QEMUs with the same runner that migrate directly over TCP. */
+/** Live migrations between real daemons, beside two QEMUs with the same runner that migrate directly over TCP. */
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, readlink, truncate, writeFile } from 'node:fs/promises';
@@ -84,7 +84,7 @@ async function migrate(source: Qmp, target: Qmp, speed: number): Promise<void> {
 }
 
 /** Runs the measurement. */
-export async function benchLiveMoves(): Promise<Figure[]> {
+export async function benchLiveMigrations(): Promise<Figure[]> {
   const cluster = await Cluster.create(3, 'linux');
   const ends: (() => void)[] = [];
   try {

@@ -1,4 +1,4 @@
-/** Live moves in simulated clusters. `docs/internals/simulation.md` says how to run more seeds. */
+/** Live migrations in simulated clusters. `docs/internals/simulation.md` says how to run more seeds. */
 import t from 'tap';
 import { holds } from './holds.ts';
 

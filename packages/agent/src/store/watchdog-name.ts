@@ -1,5 +1,5 @@
 /**
- * `switch.json` in the data directory: the name of the membership's dead-man's switch. Each membership draws a new
+ * `switch.json` in the data directory: the name of the membership's fencing watchdog. Each membership draws a new
  * name, so that none renews the lease of another. A recovered cluster keeps its name.
  */
 
@@ -16,13 +16,13 @@ const FILE_MODE = 0o600;
 const switchSchema = z.object({ name: z.string().regex(/^[0-9a-f]{16}$/) });
 
 /** Draws a name durably. Call it before recording a membership. Rejects with the system's error. */
-export async function nameSwitch(dataDir: string): Promise<void> {
+export async function nameWatchdog(dataDir: string): Promise<void> {
   const name = randomBytes(8).toString('hex');
   await writeFileAtomically(join(dataDir, FILE), `${JSON.stringify({ name })}\n`, FILE_MODE);
 }
 
 /** The name. Undefined for a membership that began under an earlier build. Rejects when the file cannot be read. */
-export async function readSwitchName(dataDir: string): Promise<string | undefined> {
+export async function readWatchdogName(dataDir: string): Promise<string | undefined> {
   const text = await unlessCode(readFile(join(dataDir, FILE), 'utf8'), 'ENOENT');
   return text === undefined ? undefined : switchSchema.parse(JSON.parse(text)).name;
 }

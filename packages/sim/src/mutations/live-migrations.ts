@@ -1,10 +1,10 @@
-/** Planted bugs of live moves. */
+/** Planted bugs of live migrations. */
 
 import { bug, type Mutation } from './mutation.ts';
 
 const LIVE = { workload: 'live', profile: 'calm', hosts: 3, durationMs: 60_000, budget: 80 } as const;
 
-/** The planted bugs of live moves. */
+/** The planted bugs of live migrations. */
 export const LIVE_MUTATIONS: readonly Mutation[] = [
   bug('receiver-not-paused', 'a receiver starts without -S', LIVE, {
     find: "['-S', '-incoming', 'defer']",

@@ -1,7 +1,7 @@
-/** The common interface of the two kinds of dead-man's switch. */
+/** The common interface of the two kinds of fencing watchdog. */
 
 /** Sets a deadline that works without n3xd. */
-export interface DeadMansSwitch {
+export interface FencingWatchdog {
   readonly kind: 'systemd' | 'direct';
   /**
    * Sets a deadline in ms of the boot clock, and only then gives up the previous one. Resolves once the new one is

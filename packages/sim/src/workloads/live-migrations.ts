@@ -1,4 +1,4 @@
-/** The parts of a run with live moves: users who move guests that write, and faults that aim at each stage. */
+/** The parts of a run with live migrations: users who move guests that write, and faults that aim at each stage. */
 
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -92,7 +92,7 @@ function choose(state: ClusterState, pick: Pick, random: Random, engines: readon
   return { type: 'vmMove', name, uid: vm.uid, epoch: vm.assignment.epoch, cause: 'migrate', targetId, ...way };
 }
 
-/** What a run needs to exercise and check live moves. */
+/** What a run needs to exercise and check live migrations. */
 export class LiveParts implements Parts {
   readonly #world: () => World;
   readonly #random: Random;

@@ -1,5 +1,5 @@
 /**
- * The dead-man's switches of ended memberships. Their clusters rely on the VMs under their lease ending with it, so
+ * The fencing watchdogs of ended memberships. Their clusters rely on the VMs under their lease ending with it, so
  * nothing changes these deadlines any more. After one has fired, it is removed.
  */
 import { describeError } from '@n3x/core/base/errors';
@@ -8,17 +8,17 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import { bootMs } from '../../base/boot-clock.ts';
 import { pause } from '../../base/waiting.ts';
 import type { FenceDirectory } from './fence-directory.ts';
-import { type DeadMansSwitch, hundredths } from './switch.ts';
+import { type FencingWatchdog, hundredths } from './watchdog.ts';
 
 const POLL_MS = 200;
-/** Time in ms that a dead-man's switch has to fire before its watchdog is replaced. */
+/** Time in ms that a fencing watchdog has to fire before its process is replaced. */
 const PATIENCE_MS = 15_000;
 /** Pause in ms after a failed replacement. */
 const AGAIN_MS = 2_000;
 
 /** Makes sure that they fire. */
-export class FormerSwitches {
-  readonly #make: (directory: FenceDirectory) => DeadMansSwitch;
+export class FormerWatchdogs {
+  readonly #make: (directory: FenceDirectory) => FencingWatchdog;
   readonly #journal: Pick<JournalPort, 'log'>;
   readonly #abort = new AbortController();
   /** Those that are not removed yet, by their ids. */
@@ -28,7 +28,7 @@ export class FormerSwitches {
   /** It gets their records. An earlier one may be removed by then. */
   #current: FenceDirectory | undefined;
 
-  constructor(make: (directory: FenceDirectory) => DeadMansSwitch, journal: Pick<JournalPort, 'log'>) {
+  constructor(make: (directory: FenceDirectory) => FencingWatchdog, journal: Pick<JournalPort, 'log'>) {
     this.#make = make;
     this.#journal = journal;
   }
