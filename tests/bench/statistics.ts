@@ -6,7 +6,6 @@ export function quantile(values: readonly number[], p: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * p))] ?? Number.NaN;
 }
 
-/** The median. */
 export function median(values: readonly number[]): number {
   return quantile(values, 0.5);
 }

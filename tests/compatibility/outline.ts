@@ -143,7 +143,6 @@ export function outlineOf(root: Schema): Outline {
   return outline;
 }
 
-/** An outline as it is stored. */
 export type StoredOutline = Readonly<Record<string, Accepted>>;
 
 /** What is stored of a schema. */

@@ -32,7 +32,6 @@ export async function inOwnNetwork(file: string, name: string, work: (t: Test) =
   await t.spawn('unshare', [...root, '--net', ...again], { timeout }, `${name}, in a separate network`);
 }
 
-/** The network of one host. */
 export class HostNetwork {
   readonly #holder: ChildProcess;
 

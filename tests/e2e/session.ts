@@ -60,7 +60,6 @@ export class Session {
     this.#child.kill('SIGINT');
   }
 
-  /** Kills it. */
   kill(signal: NodeJS.Signals = 'SIGKILL'): void {
     this.#child.kill(signal);
   }

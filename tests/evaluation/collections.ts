@@ -214,7 +214,6 @@ export function collectionExample(name: string, text: string): Item {
   };
 }
 
-/** The items. */
 export function collectionItems(): Item[] {
   return [
     { name: 'collections/options', sources: OWN_SOURCES, text: TYPES, run: options },

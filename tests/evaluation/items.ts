@@ -30,7 +30,6 @@ const PROVIDERS: readonly (() => readonly Item[])[] = [
   microvmVmsItems,
 ];
 
-/** All items. */
 export function allItems(): Item[] {
   return PROVIDERS.flatMap((provider) => provider());
 }

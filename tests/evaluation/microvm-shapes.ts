@@ -141,7 +141,6 @@ const FLAKE = `{
   };
 }`;
 
-/** The repository. */
 export const REPOSITORY: Files = {
   ...Object.fromEntries(Object.entries(SHAPES).map(([name, { module }]) => [`${name}.nix`, module])),
   'common.nix': '{ lib, ... }: { services.openssh.enable = true; system.stateVersion = lib.trivial.release; }',

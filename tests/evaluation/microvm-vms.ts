@@ -143,7 +143,6 @@ async function unlistedDisks(nix: Nix): Promise<void> {
   );
 }
 
-/** The items. */
 export function microvmVmsItems(): Item[] {
   const shapes = Object.entries(SHAPES).flatMap(([name, shape]) =>
     Object.entries(WAYS).map(([way, attributeOf]) => shapeItem(name, shape, way, attributeOf(name))),

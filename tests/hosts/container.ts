@@ -9,7 +9,6 @@ import type { Command, MadeOf, Place } from './made-of.ts';
 
 const SCRIPT = fileURLToPath(new URL('host.sh', import.meta.url));
 
-/** A container. */
 export class Container implements MadeOf {
   readonly #name: string;
   readonly #root: string;

@@ -32,7 +32,6 @@ const KINDS = Object.keys(WHAT) as [Kind, ...Kind[]];
 /** Those that are over once they have come about. */
 const BRIEF: ReadonlySet<Kind> = new Set(['kill', 'restart', 'upgrade', 'address', 'reboot', 'reinstall']);
 
-/** One fault of a host. */
 export interface HostFault {
   readonly kind: Kind;
   readonly target: Target;
@@ -49,7 +48,6 @@ const LEADER_MS = 60_000;
 const DROP_LARGE =
   'table inet port { chain in { type filter hook input priority 0; iifname host0 meta length gt 400 drop; }; }';
 
-/** One fault. */
 export function drawHostFault(random: Random): HostFault {
   const kind = pick(random, KINDS);
   const target = pick<Target>(random, ['leader', 'busiest', 'busiest', random.below(3)]);

@@ -20,7 +20,6 @@ export type PlantedBug =
   /** A node that was stopped uses the time from before. */
   | 'staleClock';
 
-/** Options of a run. */
 export interface RunOptions {
   readonly seed: number;
   readonly nodes: number;

@@ -15,7 +15,6 @@ import { Watch } from './watch.ts';
 import type { Seen } from './watch-report.ts';
 import { allWell, type VmSeen } from './well.ts';
 
-/** A lab. */
 export class Lab {
   readonly cluster: Cluster;
   readonly relay: Relay;

@@ -17,7 +17,6 @@ export interface Move {
   readonly gapMs: number;
 }
 
-/** Result of a round. */
 export interface RoundResult {
   readonly faults: readonly string[];
   /** Whether two of three hosts were never affected, so that there was always a quorum. */

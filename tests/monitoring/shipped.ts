@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { parse } from 'yaml';
 
 const FOLDER = join(import.meta.dirname, '../../packages/agent/monitoring');
-/** The file with the alerts. */
 export const ALERTS_FILE = join(FOLDER, 'alerts.yml');
 
 interface Alert {
@@ -19,10 +18,8 @@ interface Dashboard {
   readonly panels: readonly { title: string; targets: readonly { expr: string; legendFormat?: string }[] }[];
 }
 
-/** All alerts. */
 export const ALERTS: readonly Alert[] = parse(readFileSync(ALERTS_FILE, 'utf8')).groups[0].rules;
 
-/** All dashboards. */
 export const DASHBOARDS: readonly Dashboard[] = readdirSync(join(FOLDER, 'dashboards')).map((file) =>
   JSON.parse(readFileSync(join(FOLDER, 'dashboards', file), 'utf8')),
 );

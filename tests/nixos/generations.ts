@@ -14,7 +14,6 @@ export interface BootSpec {
   readonly toplevel: string;
 }
 
-/** One generation. */
 export interface Generation extends BootSpec {
   /** Empty for the system's own profile. */
   readonly profile: string;

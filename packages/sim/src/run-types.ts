@@ -7,7 +7,6 @@ import type { ScriptedOperation, Workload } from './workloads/operation.ts';
 import type { Tampering } from './world/tampering.ts';
 import type { World } from './world/world.ts';
 
-/** Options of a run. */
 export interface RunOptions {
   /** A safe integer. */
   readonly seed: number;
@@ -33,7 +32,6 @@ export interface RunOptions {
   readonly onSecond?: (atMs: number, world: World) => void;
 }
 
-/** Result of a run. */
 export interface RunResult {
   readonly seed: number;
   readonly verdict: 'passed' | 'violated';

@@ -12,7 +12,6 @@ import { PATIENCE_MS, type Scene } from './scene.ts';
 
 /** The moments of a fault. The last two are short, so the move may be further when it hits. */
 export const PHASES = ['disks', 'memory', 'switchover', 'completed'] as const;
-/** The faults. */
 export const FAULTS = ['kill QEMU', 'kill n3xd', 'freeze n3xd', 'cut'] as const;
 /** The host that they hit. */
 export const SIDES = ['source', 'target'] as const;

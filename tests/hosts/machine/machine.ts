@@ -74,7 +74,6 @@ function quote(word: string): string {
   return `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
-/** A machine. */
 export class Machine implements MadeOf {
   readonly #name: string;
   readonly #place: Place;

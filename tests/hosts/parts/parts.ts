@@ -2,7 +2,6 @@
 import { PACKAGE } from '../host-root.ts';
 import { NAS, type Site } from './site.ts';
 
-/** One part. */
 export interface Part {
   /** The fields of the spec that it stands for. */
   readonly fields: readonly string[];
@@ -173,7 +172,6 @@ export const PARTS = {
   },
 } as const satisfies Record<string, Part>;
 
-/** The name of a part. */
 export type PartName = keyof typeof PARTS;
 
 /** The other fields of a spec, by the reason why they are no part. A new field belongs here or to a part. */

@@ -97,5 +97,4 @@ export const VERBS = {
   failover: { before: loseHost, command: ({ vm }) => `vm show ${vm}`, result: 'moved' },
 } as const satisfies Record<string, Verb>;
 
-/** The name of a verb. */
 export type VerbName = keyof typeof VERBS;

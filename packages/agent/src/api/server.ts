@@ -32,7 +32,6 @@ const UPGRADES = [CONSOLE, SCREEN, TUNNEL, IMPORT, UPLOAD];
 /** Time limit in ms for a request to arrive completely. */
 const REQUEST_ARRIVAL_MS = 30_000;
 
-/** Options of the server. */
 export interface ApiServerOptions {
   readonly backend: ApiBackend;
   /** Path of the Unix socket, at most 107 bytes. */

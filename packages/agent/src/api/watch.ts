@@ -12,7 +12,6 @@ import { vmBrief } from '../views/views.ts';
 import type { ApiBackend } from './calls/backend.ts';
 import { ProjectBirths } from './calls/project-births.ts';
 
-/** Limits of a watch. */
 export interface WatchLimits {
   /** Maximum length of live changes waiting for a slow reader, in characters. */
   readonly bufferMax: number;

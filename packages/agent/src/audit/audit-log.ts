@@ -17,7 +17,6 @@ import { Series } from './series.ts';
 
 /** The names of the series, which are also their directories. */
 export const SERIES = ['changes', 'access', 'refusals'] as const;
-/** The name of a series. */
 export type SeriesName = (typeof SERIES)[number];
 
 /** Each series has its own share of the size limit, so that a flood in one cannot push out another. */

@@ -25,7 +25,6 @@ export interface Row {
   readonly text: string;
 }
 
-/** Options of a series. */
 export interface SeriesOptions {
   readonly directory: string;
   readonly retentionMs: number;

@@ -14,7 +14,6 @@ export interface TreeFile {
   readonly read?: (buffer: Buffer) => Promise<Buffer>;
 }
 
-/** One folder. */
 export interface TreeFolder {
   readonly name: string;
   /** Sorted by name, and the same at each call. */

@@ -28,7 +28,6 @@ const runSchema = z.object({
   untilMs: z.number(),
 });
 
-/** One run. */
 export type OwnRun = z.infer<typeof runSchema>;
 
 /** The runs of one host. No method rejects: without the file, an own lock only takes longer to go. */

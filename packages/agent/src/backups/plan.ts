@@ -36,7 +36,6 @@ export interface Run {
 export interface Plan extends AsyncDisposable {
   /** The restic snapshot that the first run builds on. Each later run builds on the one before. */
   readonly parentId: string | undefined;
-  /** The bytes that it reads in all. */
   readonly readBytes: number;
   /** The bytes that no run has taken yet, and that may be new to the repository. */
   readonly leftBytes: number;

@@ -19,7 +19,6 @@ export interface ResticLimits {
 
 const LIMITS: ResticLimits = { staleMs: 30 * 60_000, lockWaitMs: 35 * 60_000, stallMs: 15 * 60_000, fullMs: 60_000 };
 
-/** One host. */
 export interface ResticHost {
   readonly name: string;
   /** A folder for n3xd alone. It may not exist yet. */

@@ -44,7 +44,6 @@ export async function readProcess(pid: number): Promise<ProcessStat | undefined>
   return { state, startTicks };
 }
 
-/** The expected process. */
 export interface ExpectedProcess {
   readonly id: string;
   readonly pid: number | null;

@@ -93,7 +93,7 @@ export class DaemonBackend implements ApiBackend {
   local(): LocalStatus {
     const { member, config, peerId, addresses, driver, uptimeSeconds } = this.#daemon;
     const status = member?.shell.status;
-    const relay = member?.shell.state.host(status?.relayId ?? 0)?.name;
+    const relay = member?.shell.state.host(status?.relayId)?.name;
     return {
       version: N3X_VERSION,
       initialised: member !== null,

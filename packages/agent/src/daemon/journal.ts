@@ -5,7 +5,6 @@
 import type { JournalPort, LogLevel } from '@n3x/core/ports/journal';
 import pino from 'pino';
 
-/** Options of a journal. */
 export interface JournalOptions {
   readonly level: LogLevel;
   readonly format: 'json' | 'pretty';

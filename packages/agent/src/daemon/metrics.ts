@@ -15,7 +15,6 @@ interface MeasuredDaemon extends Pick<BackendDaemon, 'member' | 'journal' | 'dri
   readonly space: Scraped['space'];
 }
 
-/** The metrics of a daemon. */
 export interface DaemonMetrics {
   readonly exporter: Exporter;
   readonly outlets: MetricsOutlets;

@@ -17,7 +17,7 @@ const READ_SHARE = 0.8;
 export function repeatedRestore(state: ClusterState | undefined, request: ClusterRestoreRequest): ClusterRestoreView {
   const cluster = state?.cluster;
   const last = cluster?.recoveries?.at(-1);
-  const target = state?.table('backuptarget').get(last?.target ?? '');
+  const target = state?.table('backuptarget').get(last?.target);
   const { from, cluster: asked = cluster?.name ?? '' } = request;
   const isMeant = asked === cluster?.name || last?.fromClusterId.startsWith(asked) === true;
   if (cluster !== undefined && target?.settings.repository === from.repository && isMeant) {

@@ -49,7 +49,6 @@ interface LockedTarget {
   readonly isWhole: boolean;
 }
 
-/** A built runner. */
 export interface BuiltRunner {
   readonly storePath: string;
   /** The locked form of the flake's reference. */

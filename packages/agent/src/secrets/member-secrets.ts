@@ -3,7 +3,6 @@ import type { SecretAction, SecretPort } from '@n3x/core/ports/secrets';
 import type { Keyring } from './keyring.ts';
 import type { Limits, SecretsHost } from './secrets-host.ts';
 
-/** The secrets of one member. */
 export class MemberSecrets implements SecretPort {
   readonly #host: SecretsHost;
   #keyring: Promise<Keyring> | undefined;

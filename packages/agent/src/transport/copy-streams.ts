@@ -22,7 +22,6 @@ const DIRECT = 1;
 /** Maximum number of streams between two hosts. A live migration needs up to three, and one for each volume. */
 const MAX_STREAMS = 128;
 
-/** Options for the streams of copies. */
 export interface CopyStreamsOptions extends Pick<StorageStreamsOptions, 'node' | 'transport' | 'log' | 'place'> {
   /** A member has opened a stream to this host. */
   onStream(duplex: Duplex, from: NodeId): void;

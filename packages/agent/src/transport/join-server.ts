@@ -19,7 +19,6 @@ import type { Log, PeerNode } from './node.ts';
 /** Protocol of joining. */
 export const JOIN_PROTOCOL = '/n3x/join/1';
 
-/** Options of a join server. */
 export interface JoinServerOptions {
   readonly node: PeerNode;
   readonly log: Log;

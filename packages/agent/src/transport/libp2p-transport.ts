@@ -21,7 +21,6 @@ const SPARSE_CHECKS = 10;
 /** Time in ms for which a link outlasts a change of this host's addresses, or the last other stream to its peer. */
 const HOLD_MS = 15_000;
 
-/** Options of a transport. */
 export interface Libp2pTransportOptions {
   readonly node: PeerNode;
   /** 32 hex digits. Streams from another cluster are refused. */

@@ -24,7 +24,6 @@ import { yamuxMuxer } from './yamux.ts';
 /** The function for log lines. */
 export type Log = JournalPort['log'];
 
-/** Options of a node. */
 export interface PeerNodeOptions {
   readonly identity: Identity;
   /** Multiaddrs to listen on, such as `/ip4/0.0.0.0/tcp/4300`. May be empty. */

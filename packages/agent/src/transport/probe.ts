@@ -15,7 +15,6 @@ import { createIdentity, type Identity } from './identity.ts';
 import { jsonExchange } from './json-exchange.ts';
 import { PeerNode } from './node.ts';
 
-/** Protocol of probes. */
 export const PROBE_PROTOCOL = '/n3x/probe/1';
 
 const LARGE_BYTES = 65_536;
@@ -71,7 +70,6 @@ const answerSchema = z
     back: knockSchema,
   })
   .partial();
-/** An answer. */
 export type ProbeAnswer = z.infer<typeof answerSchema>;
 
 function statement(temporary: string): Uint8Array {

@@ -9,7 +9,6 @@ import type { TransportTuning } from './tuning.ts';
 /** The cluster of the test hosts. */
 export const TEST_CLUSTER = 'c1'.repeat(16);
 
-/** A log line. */
 export interface LogLine {
   readonly level: string;
   readonly event: string;
@@ -23,7 +22,6 @@ export interface LoopbackNode {
   readonly lines: LogLine[];
 }
 
-/** A member on loopback. */
 export interface LoopbackMember extends LoopbackNode {
   readonly id: number;
   readonly transport: Libp2pTransport;

@@ -20,7 +20,6 @@ export interface StreamCarrier {
   sendFrame(type: number, flags: number, streamId: number, length: number, data?: Uint8Array): boolean;
 }
 
-/** A stream. */
 export class YamuxStream extends AbstractStream implements DirectSource {
   receiver: Receiver | undefined;
   readonly #carrier: StreamCarrier;

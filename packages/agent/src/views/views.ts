@@ -35,7 +35,7 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
   // The considered options are in the explanation of its placement.
   const { revisions: _revisions, decision: _decision, standbyHosts: _standby, moving, ...shown } = vm;
   const standby = standbyView(state, vm);
-  const movingTo = state.host(moveTargetId(vm) ?? 0)?.name;
+  const movingTo = state.host(moveTargetId(vm))?.name;
   const to = movingTo === undefined ? {} : { movingTo };
   return {
     ...shown,
@@ -55,7 +55,7 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
 
 /** A VM with only the fields of a table. */
 export function vmBrief(state: ClusterState, vm: Vm): VmBrief {
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   const { phase, reason, message, sinceMs } = effectiveStatus(vm, host);
   const { vcpu, memoryMib } = vmResources(vm);
   const move = moveOf(vm);
@@ -73,7 +73,7 @@ export function vmBrief(state: ClusterState, vm: Vm): VmBrief {
     deleting: vm.deleting,
     ...(move && { move: { sinceMs: move.sinceMs, text: liveText(move) ?? '' } }),
     hostName: host?.name ?? null,
-    movingTo: state.host(moveTargetId(vm) ?? 0)?.name,
+    movingTo: state.host(moveTargetId(vm))?.name,
     vcpu,
     memoryMib,
     labels: vm.spec.labels,
@@ -167,7 +167,7 @@ export function tokenView(state: ClusterState, token: Token, nowMs: number): Tok
 
 /** A key without the hash of its secret. */
 export function keyView(state: ClusterState, key: Key, nowMs: number): KeyView {
-  const isDisabled = state.table('user').get(key.user ?? '')?.disabled === true;
+  const isDisabled = state.table('user').get(key.user)?.disabled === true;
   const unused = key.expiresAtMs <= nowMs ? 'expired' : isDisabled ? 'disabled' : 'valid';
   return keyViewSchema.parse({ ...key, state: key.usedFor === undefined ? unused : 'used' });
 }

@@ -37,9 +37,9 @@ function mirrorView(state: ClusterState, link: VolumeMirror | undefined): Pick<V
     const host = state.host(hostId)?.name;
     return host === undefined || problem === undefined ? [] : [{ host, problem }];
   });
-  const reachable = state.host(peer?.hostId ?? 0)?.reachable === true;
+  const reachable = state.host(peer?.hostId)?.reachable === true;
   const shown = peer === undefined ? null : { host: peer.host, inSync: peer.inSync, reachable };
-  const nextPeer = state.host(mirror?.nextPeer ?? 0)?.name;
+  const nextPeer = state.host(mirror?.nextPeer)?.name;
   const port = mirror?.drbd?.port ?? null;
   return {
     mirror: { name, engine, peer: shown, ...(nextPeer && { nextPeer }), ...comparisonView(mirror), port, problems },
@@ -63,7 +63,7 @@ function stateOf(state: ClusterState, { volume, vm }: Owned): VolumeView['state'
 
 function moveView(state: ClusterState, volume: Owned['volume']): Pick<VolumeView, 'move' | 'moveFailure'> {
   const { moving, moveFailure } = 'kind' in volume ? volume : {};
-  const to = state.host(moving?.targetId ?? 0)?.name;
+  const to = state.host(moving?.targetId)?.name;
   const { copiedBytes = 0, problem = null } = moving ?? {};
   return { move: to === undefined ? null : { to, copiedBytes, problem }, moveFailure: moveFailure?.message ?? null };
 }

@@ -182,7 +182,6 @@ export class Context {
     for (const client of this.#clients) client.close();
   }
 
-  /** The deadline of a request. */
   requestDeadline(): Deadline {
     return this.deadline(REQUEST_TIMEOUT_MS);
   }

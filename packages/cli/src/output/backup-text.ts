@@ -9,7 +9,6 @@ import { printable } from '../sdk/texts/printable.ts';
 import type { Paint } from '../terminal/terminal.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
-/** The table of targets. */
 export function targetTable(targets: readonly TargetView[], _: Paint, nowMs: number, wide: boolean): string {
   const columns: Column<TargetView>[] = [
     { head: 'NAME', cell: ({ name }) => name },
@@ -50,7 +49,6 @@ function passedCell({ followUps = [] }: ScheduleView, type: string, paint: Paint
   return code === undefined ? text : paint('bad', `${text} (${code.endsWith('Overdue') ? 'overdue' : 'failed'})`);
 }
 
-/** One schedule. */
 export function scheduleText(schedule: ScheduleView, paint: Paint, nowMs: number): string {
   const { name, settings, nextAtMs, vms, followUps = [] } = schedule;
   const results = FOLLOW_UPS.flatMap(({ type, label }) => {
@@ -71,7 +69,6 @@ export function scheduleText(schedule: ScheduleView, paint: Paint, nowMs: number
   ]);
 }
 
-/** The table of schedules. */
 export function scheduleTable(schedules: readonly ScheduleView[], paint: Paint, nowMs: number, wide: boolean): string {
   const columns: Column<ScheduleView>[] = [
     { head: 'NAME', cell: ({ name }) => name },
@@ -89,7 +86,6 @@ export function scheduleTable(schedules: readonly ScheduleView[], paint: Paint, 
   return renderTable(columns, schedules, wide);
 }
 
-/** The table of backups. */
 export function backupTable(backups: readonly BackupView[], _: Paint, nowMs: number, wide: boolean): string {
   const isOneCluster = new Set(backups.map(clusterText)).size < 2;
   const columns: Column<BackupView>[] = [
@@ -129,7 +125,6 @@ export function jobLine(job: JobView): string {
   return `vm ${restored?.name}: ${how} on ${host}, ${restored?.start === true ? 'and starts' : 'and stays stopped'}; ${message}\n`;
 }
 
-/** The table of jobs. */
 export function jobTable(jobs: readonly JobView[], paint: Paint, nowMs: number, wide: boolean): string {
   const columns: Column<JobView>[] = [
     { head: 'JOB', cell: ({ name }) => name },

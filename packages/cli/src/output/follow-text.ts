@@ -37,7 +37,6 @@ function idCell(commit: string | null | undefined, wide: boolean): string {
   return commit ? (wide ? commit : shortCommit(commit)) : '-';
 }
 
-/** The follows as a table. */
 export function followTable(follows: readonly FollowView[], paint: Paint, nowMs: number, wide: boolean): string {
   const columns: Column<FollowView>[] = [
     { head: 'NAME', cell: ({ name }) => name },

@@ -49,7 +49,6 @@ export function contentText({ content }: ImageView): string {
   return `${content.type === 'iso' ? 'ISO' : 'disk'} of ${formatBytes(content.bytes)} with ${data} of data`;
 }
 
-/** A table of images. */
 export function imageTable(items: readonly ImageView[], paint: Paint, nowMs: number, wide: boolean): string {
   const columns: Column<ImageView>[] = [
     { head: 'NAME', cell: ({ name }) => name },

@@ -98,7 +98,6 @@ function historyColumns(paint: Paint, nowMs: number): Column<RolloutView>[] {
   ];
 }
 
-/** The rollouts as a table. */
 export function rolloutTable(rollouts: readonly RolloutView[], paint: Paint, nowMs: number, wide: boolean): string {
   return renderTable(historyColumns(paint, nowMs), rollouts, wide);
 }
@@ -135,7 +134,6 @@ export function hostLine(host: RolloutHostView, paint: Paint): string {
   return `${formatTime(host.sinceMs)}  ${host.host}: ${paint(STEP_TONES[host.step], host.step)}${why === '' ? '' : `: ${why}`}\n`;
 }
 
-/** The hosts of a rollout as a table. */
 export function rolloutHostTable({ hosts }: RolloutDetail, paint: Paint, nowMs: number, wide: boolean): string {
   return renderTable(hostColumns(paint, nowMs), hosts, wide);
 }

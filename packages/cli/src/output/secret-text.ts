@@ -13,7 +13,6 @@ function stateText({ state, exposedBy }: SecretView, paint: Paint): string {
   return paint(state === 'ready' ? 'good' : 'bad', state === 'exposed' ? `exposed by ${exposedBy.join(', ')}` : state);
 }
 
-/** A table of secrets. */
 export function secretTable(items: readonly SecretView[], paint: Paint, nowMs: number, wide: boolean): string {
   const columns: Column<SecretView>[] = [
     { head: 'NAME', cell: ({ name }) => name },

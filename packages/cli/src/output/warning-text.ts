@@ -52,7 +52,6 @@ function resultText({ problem, last }: ChannelView, paint: Paint, nowMs: number)
   return problem === null ? `delivered ${age}` : paint('bad', `failed ${age}: ${printable(problem)}`);
 }
 
-/** The table of channels. */
 export function channelTable(channels: readonly ChannelView[], paint: Paint, nowMs: number, wide: boolean): string {
   const columns: Column<ChannelView>[] = [
     { head: 'NAME', cell: ({ name }) => name },

@@ -38,7 +38,6 @@ export interface Rows<Item> {
   readonly table: (items: readonly Item[], paint: Paint, nowMs: number, wide: boolean) => string;
 }
 
-/** Shows a list. */
 export function showList<Item>(
   context: Context,
   answer: Listed<Item>,

@@ -10,7 +10,6 @@ import { unknownCommand } from './unknown-command.ts';
 /** What a verb does. Arguments come in the order of the command line, flags by name. */
 export type Handler<T> = (context: Context, args: readonly string[], options: T) => Promise<void>;
 
-/** One verb. */
 export interface Verb<T extends OptionValues> {
   readonly name: string;
   /** The common action that it is, if its name is another word. The words of that action work too. */

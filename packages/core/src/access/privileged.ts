@@ -16,7 +16,7 @@ export function whyMacPrivileged(state: ClusterState, { source }: VmSpec): strin
   if (source.kind === 'flake') return undefined;
   const mayPose = source.interfaces.some((one) => {
     if (one.type === 'user' || one.mac === undefined) return false;
-    const network = state.table('network').get(one.network ?? '');
+    const network = state.table('network').get(one.network);
     return network === undefined || carrierOf(network)?.kind !== 'vxlan';
   });
   return mayPose ? 'Its MAC could be that of a machine outside the cluster: let n3x choose it' : undefined;

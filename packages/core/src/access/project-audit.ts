@@ -32,7 +32,7 @@ export function concernsProject(line: Request, project: string): boolean {
 }
 
 function hasRole(state: ClusterState, { principal, user, key }: Request, project: string): boolean {
-  const grant = state.table('key').get(key ?? '')?.grant;
+  const grant = state.table('key').get(key)?.grant;
   const ofUser = principal === user ? state.table('user').get(user)?.grants : undefined;
   return principal === SOCKET_PRINCIPAL || rolesIn(ofUser ?? (grant ? [grant] : []), project).length > 0;
 }

@@ -20,7 +20,6 @@ const guestFileSchema = z.object({
   /** Where a link points. */
   target: z.string().optional(),
 });
-/** A file of a guest. */
 export type GuestFile = z.infer<typeof guestFileSchema>;
 
 const fileListSchema = z.object({

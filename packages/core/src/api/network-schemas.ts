@@ -40,7 +40,6 @@ export type NetworkDetail = z.infer<typeof networkDetailSchema>;
 /** Body of `POST /v1/networks`. */
 export const networkCreateRequestSchema = z.strictObject({ name: nameSchema, spec: networkSpecSchema });
 
-/** Response to a change of a network. */
 export const networkChangeResponseSchema = z.object({
   network: networkViewSchema,
   changed: z.boolean(),

@@ -51,7 +51,6 @@ export const projectSetRequestSchema = z
   })
   .refine((settings) => Object.keys(settings).length > 0, 'name a quota or a strategy');
 
-/** Response to a change of a project. */
 export const projectChangeResponseSchema = z.object({
   project: projectViewSchema,
   changed: z.boolean(),

@@ -67,7 +67,6 @@ export const rolloutCreateRequestSchema = z.strictObject({
   plan: z.boolean().default(false),
 });
 
-/** Response to a change of a rollout. */
 export const rolloutChangeResponseSchema = z.object({
   rollout: rolloutDetailSchema,
   changed: z.boolean(),

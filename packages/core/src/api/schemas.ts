@@ -333,7 +333,6 @@ export const logsQuerySchema = z.strictObject({
   follow: z.stringbool().default(false),
 });
 
-/** Query of a tunnel. */
 export const tunnelQuerySchema = z.strictObject({
   /** TCP port of the guest. */
   port: z.coerce.number().int().min(1).max(65_535).default(22),
@@ -349,7 +348,6 @@ export const eventsQuerySchema = readQuerySchema.extend({
   project: projectNameSchema.optional(),
 });
 
-/** Query of a watch. */
 export const watchQuerySchema = z.strictObject({
   /** Send changes after this index. Pass a list's `index` to continue from that list. Default: from now on. */
   from: z.coerce.number().int().min(0).optional(),
@@ -388,10 +386,8 @@ export const watchLineSchema = z.discriminatedUnion('type', [
   /** The stream ends here. List again. */
   z.object({ type: z.literal('error'), error: errorResponseSchema.shape.error }),
 ]);
-/** One line of a watch. */
 export type WatchLine = z.infer<typeof watchLineSchema>;
 
-/** The event list. */
 export const eventListSchema = listSchema(eventSchema);
 
 /** Query of a change that may be conditional. */

@@ -91,7 +91,6 @@ export const setPlacementSchema = z.object({
 /** Where the VMs of a set run or would run. */
 export type SetPlacementView = z.infer<typeof setPlacementSchema>;
 
-/** Response to a change of a set. */
 export const setChangeResponseSchema = z.object({
   set: setViewSchema,
   changed: z.boolean(),

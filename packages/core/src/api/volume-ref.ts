@@ -1,6 +1,5 @@
 /** How users name volumes. n3xctl uses this too, so it loads no schemas. */
 
-/** The names of a volume. */
 export interface VolumeNames {
   readonly uid: string;
   readonly name: string;

@@ -41,7 +41,6 @@ export const volumeViewSchema = z.object({
   uid: z.string(),
   name: z.string(),
   state: volumeStateSchema,
-  /** Its VM. */
   vm: z.string().nullable(),
   /** The deleted VM that it belonged to. */
   formerVm: z.string().nullable(),

@@ -28,7 +28,6 @@ export interface DrainedVm {
   readonly hasLeft?: true;
 }
 
-/** Progress of a drain. */
 export interface DrainProgress {
   readonly host: string;
   /** Null when the host is not being drained. */
@@ -49,7 +48,7 @@ const LISTED = 256;
 
 function onItsWay(state: ClusterState, vm: Vm): DrainedVm {
   const move = moveOf(vm);
-  const to = state.host(move?.targetId ?? 0)?.name ?? null;
+  const to = state.host(move?.targetId)?.name ?? null;
   const { name } = vm;
   if (vm.deleting) return { name, state: 'moving', to: null, text: 'is being deleted' };
   const room = displacedBy(vm);
@@ -63,7 +62,7 @@ function onItsWay(state: ClusterState, vm: Vm): DrainedVm {
 }
 
 function afterLeaving(state: ClusterState, vm: Vm): DrainedVm {
-  const to = state.host(vm.assignment?.hostId ?? 0)?.name ?? null;
+  const to = state.host(vm.assignment?.hostId)?.name ?? null;
   const problem = startProblem(state, vm);
   const text = problem ?? `has not started on ${to} yet`;
   return { name: vm.name, state: problem === undefined ? 'moving' : 'stuck', to, text, hasLeft: true };

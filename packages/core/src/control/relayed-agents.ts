@@ -175,7 +175,7 @@ export class RelayedAgents {
   awaitsHost(state: ClusterState, vm: Vm | undefined, nowMs: number): boolean {
     const gapMs = this.#longOutageMs === undefined ? 0 : Math.min(BOOT_GAP_MS, waitMsOf(state));
     if (!this.#isFleet || nowMs >= this.#waitsUntilMs + gapMs) return false;
-    const host = state.host(vm?.takenFrom?.hostId ?? NONE);
+    const host = state.host(vm?.takenFrom?.hostId);
     return host?.reachable === false && isExpectedBack(host);
   }
 

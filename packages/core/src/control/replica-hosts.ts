@@ -86,7 +86,7 @@ export function chooseReplicaHosts(
   wallMs: number,
   effort?: Effort,
 ): Omit<NonNullable<Vm['replication']>, 'full'> {
-  const from = state.host(dataHostId(vm) ?? 0);
+  const from = state.host(dataHostId(vm));
   const current = (vm.replication?.hostIds ?? [])
     .flatMap((id) => state.host(id) ?? [])
     .filter((host) => host !== from && isMember(host));

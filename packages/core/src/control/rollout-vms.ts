@@ -47,7 +47,7 @@ function advice(state: ClusterState, rollout: Rollout, resumed: string): string 
 
 function isLate(state: ClusterState, { name, spec }: Rollout, vm: Vm, timers: Timers): boolean {
   // A reboot, and a move between hosts that are heard, have separate time limits.
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   if (host !== undefined && (isRebooting(state, host.id) || (vm.moving !== undefined && host.reachable))) return false;
   const key = `${name}/${vm.uid}/${vm.assignment?.epoch}`;
   const limitMs = vm.spec.readyTimeoutSeconds * 1000;

@@ -72,7 +72,7 @@ function isRoundDue(state: ClusterState, vm: Vm, last: Snapshot | undefined, eve
 function planReplicas(state: ClusterState, vm: Vm, wallMs: number, effort: Effort): Decision[] {
   const { name, uid, replication } = vm;
   const [first] = vmVolumes(vm);
-  if (first === undefined || vm.deleting || state.host(dataHostId(vm) ?? 0)?.reachable !== true) return [];
+  if (first === undefined || vm.deleting || state.host(dataHostId(vm))?.reachable !== true) return [];
   const plan = replicaPlan(state, vm);
   const chosen = plan && chooseReplicaHosts(state, vm, plan, wallMs, effort);
   if (chosen?.hostIds.join() !== replication?.hostIds.join() || chosen?.problem !== replication?.problem) {

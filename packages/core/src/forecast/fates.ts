@@ -127,7 +127,7 @@ function pending(state: ClusterState, vm: Vm, from: string): Why {
 
 /** The fate of a VM that was on `from`. `state` and `vm` are from after the event. */
 export function fateOf(state: ClusterState, vm: Vm, from: string, preemptedFor?: string): VmFate {
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   const fate = { name: vm.name, from, to: null };
   const preempted = { reason: 'Preempted', message: `is preempted for ${preemptedFor}` } as const;
   if (host === undefined) {

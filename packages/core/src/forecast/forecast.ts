@@ -23,7 +23,7 @@ export function shouldRun(vm: Vm): boolean {
 
 /** Whether a forecast counts an affected VM. A stopped one counts only if it blocks a drain. */
 export function matters(after: ClusterState, vm: Vm): boolean {
-  const host = after.host(vm.assignment?.hostId ?? 0);
+  const host = after.host(vm.assignment?.hostId);
   return shouldRun(vm) || (!vm.deleting && host?.reachable === true && isDraining(host.drain));
 }
 
@@ -66,7 +66,7 @@ export function afterwards(state: ClusterState, vms: readonly Pick<VmFate, 'to'>
 function* fatesWithoutQuorum(state: ClusterState, dead: Host | undefined): Steps<VmFate[]> {
   const fates: VmFate[] = [];
   for (const vm of state.vms()) {
-    const host = state.host(vm.assignment?.hostId ?? 0);
+    const host = state.host(vm.assignment?.hostId);
     if (host === undefined || !shouldRun(vm)) continue;
     if (host.id === dead?.id || isFenced(vm.spec)) fates.push(fateWithoutQuorum(vm, host.name));
     yield;
@@ -75,7 +75,7 @@ function* fatesWithoutQuorum(state: ClusterState, dead: Host | undefined): Steps
 }
 
 function withColdNote(state: ClusterState, before: Vm, fate: VmFate): VmFate {
-  return { ...fate, message: fate.message || coldNote(state, before, state.hostByName(fate.to ?? '')) };
+  return { ...fate, message: fate.message || coldNote(state, before, state.hostByName(fate.to)) };
 }
 
 function* forecastIn(sandbox: Sandbox, host: Host, event: HostEvent): Steps<Forecast> {
@@ -93,7 +93,7 @@ function* forecastIn(sandbox: Sandbox, host: Host, event: HostEvent): Steps<Fore
   for (const before of [...affected].sort((a, b) => (a.name < b.name ? -1 : 1))) {
     const { name, assignment } = before;
     const vm = state.vm(name);
-    const from = state.host(assignment?.hostId ?? 0);
+    const from = state.host(assignment?.hostId);
     if (vm && from && matters(state, vm)) {
       const fate = fateOf(state, vm, from.name, play.preempted.get(name));
       vms.push(event === 'drains' ? withColdNote(state, before, fate) : fate);

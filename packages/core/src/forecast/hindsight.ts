@@ -58,7 +58,7 @@ function factOf(state: ClusterState, { name }: VmFate, { host: lost, event }: Lo
   const vm = state.vm(name);
   if (vm === undefined || !shouldRun(vm)) return undefined;
   const { status, assignment } = vm;
-  const host = state.host(assignment?.hostId ?? 0);
+  const host = state.host(assignment?.hostId);
   if (host === undefined) {
     const isFinal =
       UNPLACEABLE_REASONS.has(status.reason) && automaticFailover(state, vm, status.sinceMs) === undefined;

@@ -67,7 +67,7 @@ function awaitedReports(state: ClusterState, vm: Vm): Command[] {
 function openings(state: ClusterState, vm: Vm): Command[] {
   const { targetId: hostId, index: epoch = 0 } = streamOf(vm) ?? {};
   if (hostId === undefined) return [];
-  const mirrors = vmVolumes(vm).flatMap(({ mirror }) => state.table('mirror').get(mirror?.name ?? '') ?? []);
+  const mirrors = vmVolumes(vm).flatMap(({ mirror }) => state.table('mirror').get(mirror?.name) ?? []);
   return mirrors.map(({ name, revision, opened }) => ({
     type: 'mirrorOpened',
     hostId,

@@ -8,7 +8,6 @@ import { DIRECT_HOSTS } from '../model/outage.ts';
 import type { PeerAddress } from '../ports/transport.ts';
 import type { CompactionOptions } from './compaction.ts';
 
-/** Options of a loop. */
 export interface LoopOptions extends CompactionOptions {
   /** This host's id in the cluster. */
   readonly hostId: number;

@@ -41,7 +41,7 @@ export class Fleet {
   }
 
   hostOf(name = 'web'): string | undefined {
-    return this.cluster.state.host(this.vm(name).assignment?.hostId ?? 0)?.name;
+    return this.cluster.state.host(this.vm(name).assignment?.hostId)?.name;
   }
 
   create(name: string, changes: Partial<VmSpecInput> = {}): void {

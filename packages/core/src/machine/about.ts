@@ -13,5 +13,5 @@ export function aboutHost({ name }: { readonly name: string }): { kind: 'host'; 
 
 /** The name of a host, or its id when it has left. */
 export function hostNameOf(state: ClusterState, hostId: number | undefined): string {
-  return state.host(hostId ?? 0)?.name ?? `host ${hostId}`;
+  return state.host(hostId)?.name ?? `host ${hostId}`;
 }

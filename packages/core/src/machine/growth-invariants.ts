@@ -44,7 +44,7 @@ export class GrowthCheck {
   }
 
   #judge(state: ClusterState, vm: Vm, excused: NonNullable<VmStatus['evaluated']>, found: string[]): void {
-    const host = state.host(vm.assignment?.hostId ?? 0);
+    const host = state.host(vm.assignment?.hostId);
     if (host === undefined || (state.cluster?.commandFormat ?? 0) < 3) return;
     const capacity = hostCapacity(host);
     const load = state.load(host.id);

@@ -47,7 +47,7 @@ export function reachOf(state: ClusterState, command: Command): number {
     // The generation stands for its spec, its power and its volumes.
     const { uid = '', generation = 0 } = state.vm(command.name) ?? {};
     const id = command.type === 'vmClone' ? command.snapshot : undefined;
-    return recordHash('', { uid, generation, owner: state.table('snapshot').get(id ?? '')?.vm ?? '' });
+    return recordHash('', { uid, generation, owner: state.table('snapshot').get(id)?.vm ?? '' });
   }
   if (command.type === 'imageCreate' && command.request.source.type === 'vm') {
     const { vm, snapshot = '' } = command.request.source;
@@ -59,7 +59,7 @@ export function reachOf(state: ClusterState, command: Command): number {
     return owned === undefined ? '' : `${ownerOf(owned)}.${owned.volume.name} ${owned.vm !== undefined}`;
   };
   const sets = (command.type === 'collectionApply' ? stepsOf(command) : [command]).flatMap((step) => {
-    const set = step.type.startsWith('vmSet') && 'name' in step ? state.table('vmset').get(step.name ?? '') : undefined;
+    const set = step.type.startsWith('vmSet') && 'name' in step ? state.table('vmset').get(step.name) : undefined;
     return set === undefined ? [] : [[set.uid, set.generation, set.current, set.good]];
   });
   const deleted = deletionsOf(state, command).map(({ kind, id }) => [kind, id, volumeName(id)]);

@@ -58,7 +58,7 @@ function settle(
   hosts: readonly Host[],
   which: number,
 ): Command | undefined {
-  const vm = state.vm(name ?? '');
+  const vm = state.vm(name);
   const by = vm === undefined ? undefined : pick(takers(vm), which);
   if (vm !== undefined && by !== undefined) {
     return { type: 'vmAssign', name: vm.name, uid: vm.uid, hostId: by.id, baseIndex: vm.modifiedIndex };

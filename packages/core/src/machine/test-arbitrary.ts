@@ -482,7 +482,6 @@ const network = fc
     }
   });
 
-/** One step. */
 export const arbitraryStep: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 12,

@@ -51,5 +51,4 @@ export const auditLineSchema = z.discriminatedUnion('type', [
   /** The host could not keep `count` lines of type `access`. */
   z.object({ ...common, type: z.literal('lost'), host: word, count: index }),
 ]);
-/** One line. */
 export type AuditLine = z.infer<typeof auditLineSchema>;

@@ -177,7 +177,6 @@ export const backupJobSchema = z.strictObject({
   endedAtMs: z.number().optional(),
   modifiedIndex: z.int(),
 });
-/** A backup job. */
 export type BackupJob = z.infer<typeof backupJobSchema>;
 
 /** Whether a job has not ended yet. */

@@ -86,5 +86,4 @@ export const backupScheduleSchema = z.strictObject({
   /** Absent unless `n3xctl apply` manages it. */
   collection: collectionMarkSchema.optional(),
 });
-/** A backup schedule. */
 export type BackupSchedule = z.infer<typeof backupScheduleSchema>;

@@ -76,7 +76,6 @@ export const slicesSchema = z.strictObject({ done: z.int().min(1).max(256), tota
 /** How far a check is. */
 export type Slices = z.infer<typeof slicesSchema>;
 
-/** A backup target. */
 export const backupTargetSchema = z.strictObject({
   kind: z.literal('backuptarget'),
   name: nameSchema,
@@ -103,5 +102,4 @@ export const backupTargetSchema = z.strictObject({
   /** Absent unless `n3xctl apply` manages it. */
   collection: collectionMarkSchema.optional(),
 });
-/** A backup target. */
 export type BackupTarget = z.infer<typeof backupTargetSchema>;

@@ -59,7 +59,6 @@ const noticeSchema = z.strictObject({
 /** One piece of news. */
 export type Notice = z.infer<typeof noticeSchema>;
 
-/** A channel. */
 export const channelSchema = z.strictObject({
   kind: z.literal('channel'),
   name: nameSchema,
@@ -87,7 +86,6 @@ export const channelSchema = z.strictObject({
   createdIndex: z.int(),
   modifiedIndex: z.int(),
 });
-/** A channel. */
 export type Channel = z.infer<typeof channelSchema>;
 
 /** The notices in the message of the attempt that began at `index`. */

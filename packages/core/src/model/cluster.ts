@@ -124,7 +124,6 @@ export const clusterSchema = z.strictObject({
   /** Oldest first; absent when the cluster was never recovered. */
   recoveries: z.array(recoverySchema).max(RECOVERIES_MAX).optional(),
 });
-/** The cluster. */
 export type Cluster = z.infer<typeof clusterSchema>;
 
 /** Whether a Raft index is from a time that a recovery of the cluster has lost. */

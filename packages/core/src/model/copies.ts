@@ -1,8 +1,6 @@
 /** The copies of a VM's data. This file has no schema, so that n3xctl can load it cheaply. */
 
-/** The kinds of copies. */
 export const COPY_KINDS = ['backup', 'replica', 'snapshot'] as const;
-/** A kind of copy. */
 export type CopyKind = (typeof COPY_KINDS)[number];
 
 /** The clocks of two hosts may differ by this many ms. */

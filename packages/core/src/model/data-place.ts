@@ -38,7 +38,6 @@ export const dataPlaceSchema = z.strictObject({
   /** Set if the host had something at this path when it installed the build. */
   isOccupied: z.literal(true).optional(),
 });
-/** One place with data. */
 export type DataPlace = z.infer<typeof dataPlaceSchema>;
 
 /** The places of one build. */

@@ -103,5 +103,4 @@ export const deviceSchema = z.strictObject({
   createdAtMs: z.number(),
   modifiedIndex: z.int(),
 });
-/** A device. */
 export type Device = z.infer<typeof deviceSchema>;

@@ -46,7 +46,6 @@ export const drainSchema = z.strictObject({
   /** Which VMs stayed and why, when `outcome` was set. Without one: the sets and failed VMs that it waits for. */
   message: z.string().max(1024).optional(),
 });
-/** A drain. */
 export type Drain = z.infer<typeof drainSchema>;
 
 /** Whether VMs should still move away. */

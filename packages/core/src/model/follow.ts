@@ -239,7 +239,6 @@ const lagSchema = z.strictObject({
 /** A host or guest that a commit has left behind. */
 export type Lag = z.infer<typeof lagSchema>;
 
-/** A follow. */
 export const followSchema = z.strictObject({
   kind: z.literal('follow'),
   name: nameSchema,
@@ -303,7 +302,6 @@ export const followSchema = z.strictObject({
   /** Oldest first. */
   outcomes: z.array(outcomeSchema).max(OUTCOMES_MAX),
 });
-/** A follow. */
 export type Follow = z.infer<typeof followSchema>;
 /** A follow with a commit on its way. */
 export type Changing = Follow & { readonly change: Change };

@@ -23,7 +23,6 @@ const diskSchema = z.strictObject({
   uuid: text,
 });
 
-/** The hardware of a host. */
 export const hostHardwareSchema = z.strictObject({
   model: text,
   cpu: text,
@@ -35,7 +34,6 @@ export const hostHardwareSchema = z.strictObject({
   macs: macsSchema,
   disks: list(diskSchema),
 });
-/** The hardware of a host. */
 export type HostHardware = z.infer<typeof hostHardwareSchema>;
 
 /** The hardware of a machine that runs the installer, with the content of its disks. */
@@ -55,5 +53,4 @@ export const bareMachineSchema = hostHardwareSchema.extend({
 });
 /** The hardware of a machine that runs the installer. */
 export type BareMachine = z.infer<typeof bareMachineSchema>;
-/** One of its disks. */
 export type BareDisk = BareMachine['disks'][number];

@@ -154,7 +154,6 @@ export const membershipSchema = z.enum(['joining', 'learner', 'voter', 'leaving'
 /** The host's place in the Raft group. */
 export type Membership = z.infer<typeof membershipSchema>;
 
-/** A host. */
 export const hostSchema = z.strictObject({
   kind: z.literal('host'),
   /** Its Raft node id: positive and never reused. */
@@ -213,7 +212,6 @@ export const hostSchema = z.strictObject({
   /** Absent when there are none. */
   annotations: annotationsSchema.optional(),
 });
-/** A host. */
 export type Host = z.infer<typeof hostSchema>;
 
 /** Whether KVM works on a host. Without it, VMs do not start, unless they emulate the processor. */

@@ -160,13 +160,11 @@ export const imageSchema = z.strictObject({
   /** Absent unless `n3xctl apply` manages it. */
   collection: collectionMarkSchema.optional(),
 });
-/** An image. */
 export type Image = z.infer<typeof imageSchema>;
 
 /** The states of an image. `lost`: no host has it any more. */
 export const IMAGE_STATES = ['pending', 'ready', 'failed', 'lost'] as const;
 
-/** The state of an image. */
 export function imageState({ content, failure, copies }: Image): (typeof IMAGE_STATES)[number] {
   if (content === undefined) return failure === undefined ? 'pending' : 'failed';
   return copies.some(({ isWhole }) => isWhole) ? 'ready' : 'lost';

@@ -66,7 +66,6 @@ export const installFields = {
   files: z.record(path, vmNameSchema).refine(atMost(8), 'at most 8 files'),
 };
 
-/** An install. */
 export const installSchema = z.strictObject({
   kind: z.literal('install'),
   ...installFields,
@@ -83,7 +82,6 @@ export const installSchema = z.strictObject({
   /** Set since `writing`. */
   hasWritten: z.literal(true).optional(),
 });
-/** An install. */
 export type Install = z.infer<typeof installSchema>;
 
 /** Whether its installer has work left. */

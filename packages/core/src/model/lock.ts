@@ -64,7 +64,6 @@ export const lockHoldSchema = lockWaiterSchema.extend({
 /** A claim that holds a slot. */
 export type LockHold = z.infer<typeof lockHoldSchema>;
 
-/** A lock. */
 export const lockSchema = z.strictObject({
   kind: z.literal('lock'),
   name: nameSchema,
@@ -76,5 +75,4 @@ export const lockSchema = z.strictObject({
   /** Sorted by ticket; the first one is next. */
   waiters: z.array(lockWaiterSchema).max(LOCK_WAITERS_MAX),
 });
-/** A lock. */
 export type Lock = z.infer<typeof lockSchema>;

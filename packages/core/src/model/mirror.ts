@@ -114,7 +114,6 @@ export const mirrorSchema = z.strictObject({
   difference: differenceSchema.optional(),
   modifiedIndex: z.int(),
 });
-/** A mirror. */
 export type Mirror = z.infer<typeof mirrorSchema>;
 
 /** MiB of the file below a DRBD device. The metadata has a bit for every 4 KiB, and less than 1 MiB of other things. */

@@ -22,7 +22,6 @@ export const annotationKeySchema = z
   .string()
   .regex(KEY, 'an annotation key is 1 to 63 characters from A-Z a-z 0-9 . _ - /');
 
-/** Value of a label. */
 export const labelValueSchema = z
   .string()
   .regex(
@@ -66,7 +65,6 @@ export const annotationChangesSchema = z
   .record(annotationKeySchema, annotationValueSchema.nullable())
   .refine((set) => Object.keys(set).length > 0, 'name at least one annotation')
   .refine((set) => Object.keys(set).length <= ANNOTATIONS_MAX, `at most ${ANNOTATIONS_MAX} annotations`);
-/** Changes of annotations. */
 export type AnnotationChanges = z.infer<typeof annotationChangesSchema>;
 
 /** A flake reference: printable and without spaces, so that it fits on a command line and in a one-line file. */

@@ -34,7 +34,6 @@ const outsideSchema = z
     'outside is internet, any, none, an address or a subnet',
   );
 
-/** One rule. */
 export const networkRuleSchema = z
   .strictObject({
     from: guestSelectorSchema,
@@ -48,10 +47,8 @@ export const networkRuleSchema = z
     ({ to, outside }) => outside === undefined || isEverybody(to),
     'a rule leads to VMs or outside: make two rules',
   );
-/** One rule. */
 export type NetworkRule = z.infer<typeof networkRuleSchema>;
 
-/** The rules of a network. */
 export const networkRulesSchema = z.array(networkRuleSchema).max(RULES_MAX);
 
 /** Whether this means everybody. */

@@ -196,7 +196,6 @@ export const networkChangesSchema = z
     holdSeconds: holdSchema.optional(),
     /** Null removes the rules: everything is allowed again. */
     rules: since(3, 'refuse', networkRulesSchema.nullable().optional()),
-    /** Adds one rule. */
     addRule: since(3, 'refuse', networkRuleSchema.optional()),
     /** Without this, a new rule is refused if one of its ends matches no VM on the network. */
     force: since(3, 'refuse', z.literal(true).optional()),
@@ -213,7 +212,6 @@ export const networkChangesSchema = z
     shape: since(3, 'refuse', shapeNameSchema.nullable().optional()),
   })
   .refine((changes) => Object.keys(changes).length > 0, 'name at least one change');
-/** Changes to a network. */
 export type NetworkChanges = z.infer<typeof networkChangesSchema>;
 
 /** The addresses of a host on a network. Absent for an IP version in which none was free. */
@@ -225,7 +223,6 @@ export const hostAddressSchema = z.strictObject({
 /** The addresses of a host on a network. */
 export type HostAddress = z.infer<typeof hostAddressSchema>;
 
-/** A network. */
 export const networkSchema = z.strictObject({
   kind: z.literal('network'),
   name: nameSchema,
@@ -251,7 +248,6 @@ export const networkSchema = z.strictObject({
   /** Absent unless `n3xctl apply` manages it. */
   collection: collectionMarkSchema.optional(),
 });
-/** A network. */
 export type Network = z.infer<typeof networkSchema>;
 
 /** A released address, until another VM gets it. */
@@ -267,7 +263,6 @@ export const releasedAddressSchema = z.strictObject({
   /** Wall clock, for display. */
   releasedAtMs: z.number(),
 });
-/** A released address. */
 export type ReleasedAddress = z.infer<typeof releasedAddressSchema>;
 
 /** The network's VXLAN; undefined without one. Its number is also part of the names of its links. */

@@ -28,7 +28,6 @@ import { vmSchema } from './vm.ts';
 import { vmSetSchema } from './vm-set.ts';
 import { storedVolumeSchema } from './volume.ts';
 
-/** One kind. */
 export interface ObjectKind<Schema extends z.ZodType> {
   readonly schema: Schema;
   /** The object's name, which is unique within its kind. */

@@ -14,7 +14,6 @@ export type ClusterObject = Objects[ObjectKind];
 /** Every object except events: what an event may be about. */
 export type Subject = Subjects[SubjectKind];
 
-/** The names of all kinds. */
 export const KIND_NAMES = [...SUBJECT_KINDS, 'event'] as const;
 
 /** The schemas of all kinds. */
@@ -27,7 +26,6 @@ export function nameOf<K extends SubjectKind>(kind: K, object: Subjects[K]): str
   return NAMES[kind].nameOf(object);
 }
 
-/** One change of one object. */
 export interface ObjectChange {
   readonly index: number;
   readonly kind: ObjectKind;

@@ -114,7 +114,6 @@ export type Placement = z.infer<typeof placementSchema>;
  */
 let last: { readonly labels: Labels; readonly pairs: readonly LabelPair[] } | undefined;
 
-/** The labels as pairs. */
 export function labelPairs(labels: Labels): readonly LabelPair[] {
   if (last?.labels !== labels) {
     last = { labels, pairs: Object.entries(labels).map(([key, value]) => `${key}=${value}`) };

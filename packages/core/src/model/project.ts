@@ -17,7 +17,6 @@ import type { StoredVolume, VmVolume } from './volume.ts';
  * `snapshotMib` is the most that snapshots can take.
  */
 export const QUOTA_RESOURCES = ['vcpu', 'memoryMib', 'diskMib', 'vms', 'snapshotMib'] as const;
-/** A resource with a quota. */
 export type QuotaResource = (typeof QUOTA_RESOURCES)[number];
 
 /** An amount of each resource. */
@@ -68,7 +67,6 @@ export const quotaChangesSchema = z.strictObject({
   vms: quotaChangeSchema.optional(),
   snapshotMib: since(6, 'refuse', quotaChangeSchema.optional()),
 });
-/** Changes of quotas. */
 export type QuotaChanges = z.infer<typeof quotaChangesSchema>;
 
 /** Maximum number of sources, of networks and of images that a project approves. */
@@ -117,7 +115,6 @@ export const projectSchema = z.strictObject({
   /** Absent unless `n3xctl apply` manages it. */
   collection: collectionMarkSchema.optional(),
 });
-/** A project. */
 export type Project = z.infer<typeof projectSchema>;
 
 /** The project `default` as it is until somebody changes it. */

@@ -7,7 +7,6 @@ import { projectNameSchema } from './vm-name.ts';
  * creates, changes and deletes objects; `reveal` shows secrets; `govern` decides for hosts and for other users.
  */
 export const ACTION_GROUPS = ['own', 'read', 'operate', 'write', 'reveal', 'govern'] as const;
-/** A group of actions. */
 export type ActionGroup = (typeof ACTION_GROUPS)[number];
 
 /** The action of giving a VM something that its project has not approved. It leads to root on the hosts. */
@@ -18,7 +17,6 @@ export const USER_NETWORKING = 'vm.usernet';
 
 /** The names of the roles, from the weakest to the strongest. */
 export const ROLE_NAMES = ['viewer', 'operator', 'deploy', 'member', 'owner', 'privileged', 'admin'] as const;
-/** The name of a role. */
 export type RoleName = (typeof ROLE_NAMES)[number];
 
 /** What a role allows. */

@@ -90,10 +90,8 @@ export type RolloutSpec = z.infer<typeof rolloutSpecSchema>;
  * finish. `returning`: aborted; all its hosts go back to their previous system.
  */
 export const rolloutStateSchema = z.enum(['planned', 'running', 'paused', 'stopping', 'returning', 'done', 'aborted']);
-/** The state of a rollout. */
 export type RolloutState = z.infer<typeof rolloutStateSchema>;
 
-/** A rollout. */
 export const rolloutSchema = z.strictObject({
   kind: z.literal('rollout'),
   name: nameSchema,
@@ -119,7 +117,6 @@ export const rolloutSchema = z.strictObject({
   /** Wall clock at its end. */
   finishedAtMs: z.number().optional(),
 });
-/** A rollout. */
 export type Rollout = z.infer<typeof rolloutSchema>;
 
 /** Whether a rollout is over. */

@@ -91,7 +91,6 @@ export const secretSchema = z.strictObject({
   /** Former members that had a wrap of this version. */
   exposedBy: z.array(nameSchema).max(EXPOSED_BY_MAX),
 });
-/** A secret. */
 export type Secret = z.infer<typeof secretSchema>;
 
 /** Whether a host gets the secret as a file. */

@@ -124,7 +124,6 @@ export const snapshotSchema = z.strictObject({
   targets: z.array(snapshotTargetSchema).max(16),
   modifiedIndex: z.int(),
 });
-/** A snapshot. */
 export type Snapshot = z.infer<typeof snapshotSchema>;
 
 /** The id of the snapshot that the entry at `index` requests. */

@@ -8,7 +8,6 @@ export const sourceRefsSchema = z.strictObject({ nixpkgs: flakeRefSchema, microv
 /** A flake reference for each source. */
 export type SourceRefs = z.infer<typeof sourceRefsSchema>;
 
-/** One source of the cluster. */
 export const clusterSourceSchema = z.strictObject({
   pin: pinSchema,
   /** When the cluster got it, ms since 1970; for display. */
@@ -20,7 +19,6 @@ export const clusterSourcesSchema = z.strictObject({
   nixpkgs: clusterSourceSchema.optional(),
   microvm: clusterSourceSchema.optional(),
 });
-/** The cluster's sources. */
 export type ClusterSources = z.infer<typeof clusterSourcesSchema>;
 
 /** The pins of the cluster's sources, with their roles. */

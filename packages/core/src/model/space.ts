@@ -24,7 +24,6 @@ export const shortageSchema = z.strictObject({
   /** Whether writes are about to fail. */
   isExhausted: z.boolean(),
 });
-/** A shortage. */
 export type Shortage = z.infer<typeof shortageSchema>;
 
 /** The size of a file system in bytes or inodes, and what users other than root can still take. */

@@ -9,9 +9,7 @@ export const VM_METRICS = [
   'networkReceivedBytesPerSecond',
   'networkSentBytesPerSecond',
 ] as const;
-/** The metrics of a host. */
 export const HOST_METRICS = ['busyCpus', 'cpus', 'load', 'memoryBytes', 'memoryTotalBytes'] as const;
-/** The metrics of a pool. */
 export const POOL_METRICS = ['usedBytes', 'sizeBytes'] as const;
 
 /** The longest span of history, in days. */

@@ -16,7 +16,6 @@ export const USER_KEYS_MAX = 128;
 export const POLICIES_MAX = 64;
 /** Longest text of a policy, in characters. */
 export const POLICY_LENGTH_MAX = 16_384;
-/** One day in ms. */
 export const DAY_MS = 86_400_000;
 /** Time in ms after its last use at which a login expires. */
 export const LOGIN_LIFE_MS = 90 * DAY_MS;
@@ -104,7 +103,6 @@ export function principalOf({ type, name, user }: Pick<Key, 'type' | 'name' | 'u
   return type === 'machine' || user === undefined ? `key:${name}` : user;
 }
 
-/** The text of a policy. */
 export const policyTextSchema = z
   .string()
   .min(1, 'the policy is empty')

@@ -39,7 +39,6 @@ const failureSchema = z.strictObject({ target: nameSchema, atMs: z.number(), mes
 /** Why the last backup to a target failed. */
 export type BackupFailure = z.infer<typeof failureSchema>;
 
-/** The backups of one VM. */
 export const vmBackupsSchema = z.strictObject({
   /** The last good backup in each target, newest first. The next backup reads only what has changed since `base`. */
   good: z

@@ -3,7 +3,6 @@ import { keysText } from './ssh-key.ts';
 import type { VmSpec } from './vm.ts';
 import type { InlineSource, Interface } from './vm-source.ts';
 
-/** One list. */
 export interface VmList {
   /** Its flag, without the dashes. */
   readonly flag: string;

@@ -16,7 +16,6 @@ export const PROJECT_NAME_MAX = 31;
 /** Longest name of a VM, project included. It is part of unit names, paths and kernel parameters. */
 export const VM_NAME_MAX = 63;
 
-/** Name of a project. */
 export const projectNameSchema = nameSchema.max(
   PROJECT_NAME_MAX,
   `a project name has at most ${PROJECT_NAME_MAX} characters, because the names of its VMs are appended to it`,

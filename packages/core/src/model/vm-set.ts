@@ -51,7 +51,6 @@ export const templateRevisionSchema = z.strictObject({
   outcome: z.enum(['pending', 'ready', 'failed', 'replaced']),
   message: z.string().max(1024).optional(),
 });
-/** A revision of the template. */
 export type TemplateRevision = z.infer<typeof templateRevisionSchema>;
 
 /** A set of VMs. */
@@ -89,7 +88,6 @@ export const vmSetSchema = z.strictObject({
 /** A set of VMs. */
 export type VmSet = z.infer<typeof vmSetSchema>;
 
-/** Name of a member. */
 export function memberName(set: string, ordinal: number): string {
   return `${set}-${ordinal}`;
 }

@@ -19,7 +19,6 @@ export const diskFileSystemSchema = z.enum(['ext4', 'xfs', 'btrfs', 'ext2', 'ext
  * value, and no spec can ask for this one. So no guest writes the blocks that a host's kernel reads.
  */
 export const fileSystemSchema = since(8, 'refuse', z.enum([...diskFileSystemSchema.options, 'share']), ['share']);
-/** A file system. */
 export type FileSystem = z.infer<typeof fileSystemSchema>;
 
 /** Size of a volume in MiB. */
@@ -113,7 +112,6 @@ const fields = {
   mirror: volumeMirrorSchema.optional(),
 };
 
-/** A volume of a VM. */
 export const vmVolumeSchema = z.strictObject({
   ...fields,
   /** Whether it is kept when the VM is deleted. Absent when it is not. */

@@ -124,5 +124,4 @@ export const warningSchema = z.strictObject({
   /** Set if it stands for this many warnings that are not named. */
   count: z.int().min(1).optional(),
 });
-/** A warning. */
 export type Warning = z.infer<typeof warningSchema>;

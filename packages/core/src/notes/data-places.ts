@@ -8,7 +8,7 @@ import { bindingPlaces, declaredVolumes, placesOf, unsavedPlaces } from '../mode
 
 /** For a VM that is deleted: the data that n3x did not make, and therefore leaves. */
 export function leftDataNotes(state: ClusterState, vm: Vm | undefined): Note[] {
-  const host = state.host(vm?.assignment?.hostId ?? 0)?.name ?? vm?.home?.host;
+  const host = state.host(vm?.assignment?.hostId)?.name ?? vm?.home?.host;
   if (vm === undefined || host === undefined || unsavedPlaces(vm).length === 0) return [];
   const message = `n3x does not delete ${dataPlacesText(unsavedPlaces(vm))}. It sets aside what is in the directory of ${vm.name}: see \`n3xctl host orphans ${host}\``;
   return [{ code: 'DataStays', message }];

@@ -16,7 +16,7 @@ import { returningKeyNotes } from './vm-change.ts';
 const NAMED = 6;
 
 function placedOn(state: ClusterState, vm: Vm, hostId: number | undefined): Vm {
-  const host = state.host(hostId ?? 0);
+  const host = state.host(hostId);
   if (host === undefined) return vm;
   const place = { hostId: host.id, host: host.name, since: state.index };
   return { ...vm, volumes: vmVolumes(vm).map((one) => ({ ...one, place })) };

@@ -150,7 +150,7 @@ export class Shop extends DataCluster {
 
   #restore(): void {
     for (const { name: job, hostId, replaces, creates } of activeJobs(this.state)) {
-      this.#write(hostId, replaces?.volumes ?? this.state.vm(creates?.name ?? '')?.volumes ?? []);
+      this.#write(hostId, replaces?.volumes ?? this.state.vm(creates?.name)?.volumes ?? []);
       this.settle();
       if (replaces === undefined) this.run({ type: 'backupEnd', hostId, job, ok: true, message: '', bytes: 0 });
       else this.run({ type: 'backupExchange', hostId, job, bytes: 0 });

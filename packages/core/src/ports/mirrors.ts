@@ -86,7 +86,6 @@ export type MirrorWork =
   /** Delete this host's image, or the image in Ceph. */
   | { readonly type: 'remove' };
 
-/** One action on one mirror. */
 export type MirrorAction = MirrorWork & { readonly mirror: MirrorRef };
 
 /** A DRBD resource that is up. */

@@ -11,7 +11,6 @@ export interface NetbootBuild {
   readonly configurations: readonly string[];
 }
 
-/** One action. */
 export type NetbootAction =
   | NetbootBuild
   /** Answer machines that boot from the network, or stop that. With `roots`, give up all other builds. */

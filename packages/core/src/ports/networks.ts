@@ -42,7 +42,6 @@ export interface AllowedTraffic {
   readonly ports: NetworkRule['ports'];
 }
 
-/** One network on one host. */
 export interface HostNetwork {
   readonly name: string;
   /** Distinguishes it from an earlier network of the same name. */
@@ -112,7 +111,6 @@ export interface NetworkName {
   readonly addresses: readonly string[];
 }
 
-/** The networks of one host. */
 export interface HostNetworks {
   readonly networks: readonly HostNetwork[];
   readonly lans?: readonly HostLan[];

@@ -70,7 +70,7 @@ export function fitOnto(tx: Transaction, host: Host): string[] {
     const machine = restoredMachine(vm, host);
     const identity = machine !== undefined && machine.notes.length > 0 ? { identity: machine.identity } : {};
     tx.put({ ...without(vm, drops), ...identity });
-    const set = tx.state.table('vmset').get(vm.memberOf?.set ?? '');
+    const set = tx.state.table('vmset').get(vm.memberOf?.set);
     if (set !== undefined)
       tx.put({ ...set, revisions: set.revisions.map((one) => ({ ...one, template: dropped(one.template, drops) })) });
     const { name } = set ?? vm;

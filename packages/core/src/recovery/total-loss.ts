@@ -37,7 +37,7 @@ function hasLost(spare: Spare, volume: VmVolume): boolean {
 /** The record of a volume without what only its image had. */
 function bare<T extends VmVolume>(tx: Transaction, volume: T) {
   const { mirror, former: _f, usedBytes: _u, missing: _m, growing: _g, problem: _p, ...rest } = volume;
-  const record = tx.state.table('mirror').get(mirror?.name ?? '');
+  const record = tx.state.table('mirror').get(mirror?.name);
   if (record !== undefined) tx.delete(record);
   return rest;
 }

@@ -94,7 +94,7 @@ export function explainPlacement(state: ClusterState, vm: Vm): PlacementExplanat
     if (current !== undefined) {
       const room = displacedBy(vm);
       if (room !== undefined) return `is on ${current.name}, but is being preempted for ${room}`;
-      const target = state.host(moveTargetId(vm) ?? 0);
+      const target = state.host(moveTargetId(vm));
       if (target !== undefined) return `is on ${current.name} and is moving to ${target.name}`;
       if (current.inOutage) return `is on ${current.name}, which is lost and has the cluster's outage-wait to return`;
       if (choice === undefined) return `is on ${current.name}; no host would fit it now`;

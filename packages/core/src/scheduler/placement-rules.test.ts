@@ -31,7 +31,7 @@ function hosts(count: number, settings: readonly Partial<HostSettings>[] = []): 
 }
 
 function where(cluster: SampleCluster, ...names: string[]): (string | undefined)[] {
-  return names.map((name) => cluster.state.host(cluster.state.vm(name)?.assignment?.hostId ?? 0)?.name);
+  return names.map((name) => cluster.state.host(cluster.state.vm(name)?.assignment?.hostId)?.name);
 }
 
 /** The host of a VM, told by its driver, lets it go. */

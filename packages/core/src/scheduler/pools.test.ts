@@ -34,7 +34,7 @@ const disk = (sizeMib: number, more: { pool?: string; keep?: true } = {}): Parti
 });
 
 function hostOf(cluster: SampleCluster, name: string): string | undefined {
-  return cluster.state.host(cluster.state.vm(name)?.assignment?.hostId ?? 0)?.name;
+  return cluster.state.host(cluster.state.vm(name)?.assignment?.hostId)?.name;
 }
 
 /** The host of a VM has made its volumes. */

@@ -144,7 +144,7 @@ function bestMove(state: ClusterState, vm: Vm, from: Host, hosts: readonly Host[
 
 /** Whether a move to `to` would gain enough. */
 export function isBetterOn(state: ClusterState, vm: Vm, to: Host): boolean {
-  const from = state.host(vm.assignment?.hostId ?? 0);
+  const from = state.host(vm.assignment?.hostId);
   return from !== undefined && bestMove(state, vm, from, [to], state.indexes, state.indexes) !== undefined;
 }
 

@@ -59,7 +59,7 @@ export function relocate(state: ClusterState, vm: Vm, cause: MoveCause, loads?: 
   const stays = staysPut(state, vm, cause);
   if (stays !== undefined) return { type: 'stuck', ...stays };
   const sourceId = vm.assignment?.hostId;
-  const source = state.host(sourceId ?? 0);
+  const source = state.host(sourceId);
   const { placement } = vm.spec;
   if (placement.host !== undefined && placement.host === source?.name) {
     const message = `may run on ${placement.host} only, according to its spec`;

@@ -10,7 +10,6 @@ import { type CompanyWish, hasPair, type Strategy } from '../model/placement.ts'
 import { type Vm, vmResources } from '../model/vm.ts';
 import { PARTS_MAX } from '../model/weighing.ts';
 
-/** One part of a score. */
 export interface ScorePart {
   /** The rule behind it: `most-available`, `prefer ssd=yes`, `spread app=web per zone`, `cost`. */
   readonly part: string;

@@ -177,7 +177,7 @@ function idsOf(hosts: readonly Judged[]): number[] {
 /** The standby hosts that a VM should have. Undefined when it should keep what it has, whatever that is. */
 export function chooseStandbyHosts(state: ClusterState, vm: Vm): ChosenHosts | undefined {
   if (!needsStandby(vm)) return { hostIds: [], looks: 1 };
-  const home = state.host(vm.assignment?.hostId ?? 0);
+  const home = state.host(vm.assignment?.hostId);
   const runner = wantedBuild(vm)?.runner;
   // The old hosts may be about to take it. And after an update, they have most of what the next build will need.
   if (home?.reachable !== true || runner === undefined) return undefined;

@@ -45,7 +45,6 @@ function projectOf(vm: string): string {
   return vm.includes('.') ? vm.slice(0, vm.indexOf('.')) : 'default';
 }
 
-/** A sender as text. */
 export function senderText(sender: Sender): string {
   if (sender === 'socket') return 'root';
   return 'key' in sender ? `key ${sender.key}` : `user ${sender.user}`;

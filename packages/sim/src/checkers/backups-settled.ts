@@ -83,6 +83,6 @@ export function whyLeftOver({ state }: BackupScene): string | undefined {
     ({ id, purpose }) => purpose === 'backup' && !needed.has(id),
   );
   if (snapshot !== undefined) return `snapshot ${snapshot.id} has outlived its backup`;
-  const test = jobs.find(({ type, creates }) => type === 'test' && state.vm(creates?.name ?? '')?.uid === creates?.uid);
+  const test = jobs.find(({ type, creates }) => type === 'test' && state.vm(creates?.name)?.uid === creates?.uid);
   return test && `VM ${test.creates?.name} has outlived its test`;
 }

@@ -216,7 +216,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
       });
       this.#named[type === 'delete' ? 'deleted' : 'read'].add(backup);
     }
-    const snapshot = state.table('snapshot').get(job.snapshot ?? '');
+    const snapshot = state.table('snapshot').get(job.snapshot);
     if (snapshot !== undefined)
       this.#asked.get(name)?.uids.set(
         snapshot.id,
@@ -237,7 +237,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
         `job ${name} says that backup ${shortId(backup ?? '')} is deleted, but it is there`,
       );
     const [saved, created] = [this.#asked.get(name)?.job.saved, job.creates].map((named) => {
-      const vm = state.vm(named?.name ?? '');
+      const vm = state.vm(named?.name);
       return vm?.uid === named?.uid && vm?.deleting === false ? vm : undefined;
     });
     this.#checkState(state, job, saved);

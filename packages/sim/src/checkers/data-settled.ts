@@ -125,7 +125,7 @@ function whySchedules(scene: Scene, vm: Vm): string | undefined {
     );
     const { last = 1 } = protection.retention ?? DEFAULT_RETENTION;
     if (own.length > last + 1) return `volume ${uid} has ${own.length} scheduled snapshots, and keeps ${last}`;
-    const isDue = vm.status.phase === 'running' && canTake(scene.state.host(place?.hostId ?? 0));
+    const isDue = vm.status.phase === 'running' && canTake(scene.state.host(place?.hostId));
     return isDue && !own.some((one) => isFresh(scene, one))
       ? `volume ${uid} has no fresh scheduled snapshot`
       : undefined;

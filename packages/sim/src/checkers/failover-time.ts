@@ -34,7 +34,7 @@ function takerOf(state: ClusterState, vm: Vm, wallMs: number): string | undefine
   const { maxLossSeconds } = vm.spec;
   if (maxLossSeconds === undefined || vm.assignment !== null || vm.power !== 'running' || vm.deleting) return undefined;
   if (isHostBound(vm)) return undefined;
-  const home = state.host(vmVolumes(vm)[0]?.place?.hostId ?? 0);
+  const home = state.host(vmVolumes(vm)[0]?.place?.hostId);
   if (home?.reachable === true || home?.shutdownIndex !== undefined) return undefined;
   const [newest] = replicasOf(state, vm);
   const writtenMs = Math.min(wallMs, vm.leaseEndedAtMs ?? wallMs);

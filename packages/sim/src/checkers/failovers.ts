@@ -122,7 +122,7 @@ export class FailoverRules implements WorldObserver {
     }
     const excess = this.#excess(before, newest, proposal);
     if (excess !== undefined) throw new Violation(REPLICA_LOSS, `VM ${vm.name} fails over to ${newest.id}, ${excess}`);
-    const home = state.host(vmVolumes(before)[0]?.place?.hostId ?? 0);
+    const home = state.host(vmVolumes(before)[0]?.place?.hostId);
     if (home?.shutdownIndex !== undefined && !isAccepted(proposal) && this.#lacksWrites(before, newest)) {
       throw new Violation(PLANNED_WORK, `VM ${vm.name} loses its last writes to an orderly shutdown of ${home.name}`);
     }
@@ -139,7 +139,7 @@ export class FailoverRules implements WorldObserver {
     const isKept = volumes.some(({ uid }) => state.table('volume').get(uid)?.replaced !== undefined);
     if (isKept && !warningsOf(state, proposal.atMs).some(({ name, code }) => name === vm.name && code === 'WritesLost'))
       throw new Violation(LOSS_TOLD, `VM ${vm.name} has lost writes without a warning`);
-    const home = state.host(volumes[0]?.place?.hostId ?? 0);
+    const home = state.host(volumes[0]?.place?.hostId);
     const isGivenUp = home === undefined || home.drain !== undefined || home.membership === 'leaving';
     const waitMs = (state.cluster?.settings.replicaWaitSeconds ?? 0) * 1_000;
     if (isOfUser(proposal) || isGivenUp || waitMs === 0 || !this.#isLeaseTrusted) return;
@@ -158,7 +158,7 @@ export class FailoverRules implements WorldObserver {
   /** A request to use the replica `named` was refused. It counts if the VM's host is away, and one rule forbids it. */
   refused(state: ClusterState, vm: Vm, named: string, replicas: readonly Usable[], proposal: Proposal): void {
     const replica = replicas.find(({ id }) => id === named);
-    if (replica === undefined || state.host(vmVolumes(vm)[0]?.place?.hostId ?? 0)?.reachable === true) return;
+    if (replica === undefined || state.host(vmVolumes(vm)[0]?.place?.hostId)?.reachable === true) return;
     const runs = this.#runsOn(state, vm) !== undefined;
     const isOlder = replica !== replicas[0];
     const isBeyond = this.#excess(vm, replica, proposal) !== undefined;

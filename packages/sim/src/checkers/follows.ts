@@ -191,7 +191,7 @@ export class FollowRules implements WorldObserver {
       if (object?.kind === 'follow' && before?.kind === object.kind) this.#moved(state, before, object);
     }
     for (const { guest, vm } of this.#attempt?.awaited ?? [])
-      if (state.host(state.vm(vm)?.assignment?.hostId ?? 0)?.reachable === false) this.#spared.add(guest);
+      if (state.host(state.vm(vm)?.assignment?.hostId)?.reachable === false) this.#spared.add(guest);
   }
 
   #moved(state: ClusterState, before: Follow, follow: Follow): void {

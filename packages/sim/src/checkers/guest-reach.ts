@@ -31,7 +31,6 @@ export const GUEST_ADDRESS = rule('guest-address', {
 /** Time in ms for which a host with a running daemon and a quorum may be wrong, and time between two looks. */
 const WRONG_MS = 6_000;
 const LOOK_MS = 250;
-/** The ports that are tried. */
 export const TRIED_PORTS = [80, 5432] as const;
 
 /** One interface of a running guest. */

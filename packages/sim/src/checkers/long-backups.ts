@@ -120,7 +120,7 @@ export class LongBackups {
 
 /** An attempt without a snapshot can only fail. */
 function checkSnapshot(state: ClusterState, { name, type, saved, snapshot: id = '', retries }: BackupJob): void {
-  const vm = state.vm(saved?.name ?? '');
+  const vm = state.vm(saved?.name);
   if (type !== 'backup' || vm?.uid !== saved?.uid || vm?.deleting !== false) return;
   const { holders = [] } = state.table('snapshot').get(id) ?? {};
   if (holders.some(({ missing }) => missing) && (retries?.snapshots ?? 0) < RENEWALS_MAX)

@@ -52,11 +52,11 @@ export class MovedVmRules {
     const move = moveOf(vm);
     if (before === undefined || move === undefined || isLeaving(before) || !isLeaving(vm)) return;
     if (move.cause === 'migrate' || vm.power === 'stopped' || before.status.pid === undefined) return;
-    const failed = [...state.vmsOnHost(move.targetId ?? 0)].find(
+    const failed = [...state.vmsOnHost(move.targetId)].find(
       (other) => other.status.phase === 'failed' && (this.#down.get(other.name) ?? move.targetId) !== move.targetId,
     );
     if (failed !== undefined && move.cause !== 'evacuate') {
-      const where = state.host(move.targetId ?? 0)?.name;
+      const where = state.host(move.targetId)?.name;
       throw new Violation(TARGET_STARTS, `a ${move.cause} stops ${name} for ${where}, where ${failed.name} fails`);
     }
     this.#down.set(name, assignment?.hostId ?? 0);

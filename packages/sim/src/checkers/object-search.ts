@@ -22,7 +22,6 @@ interface Configuration<State> {
   readonly unanswered: ReadonlySet<Recorded>;
 }
 
-/** The result of a search. */
 export type SearchResult =
   | { readonly type: 'linearizable' }
   /** The first operation that no order explains. */

@@ -103,7 +103,7 @@ export class PoolRules {
       ...stored.filter(({ deleting }) => deleting === true),
     ];
     for (const { uid, place } of toRemove) {
-      if (failedSinceMs(state.host(place?.hostId ?? 0)) !== undefined) this.#delayed.add(uid);
+      if (failedSinceMs(state.host(place?.hostId)) !== undefined) this.#delayed.add(uid);
     }
   }
 
@@ -155,7 +155,7 @@ export class PoolRules {
     const late = stuck === undefined || spare === undefined ? 0 : (this.#late.get(vm.uid) ?? 0) + 1;
     this.#late.set(vm.uid, late);
     if (late <= LATE_ROUNDS) return;
-    const message = `the replicas of VM ${vm.name} stay in the failed or full pool of ${state.host(stuck ?? 0)?.name}, although ${spare?.name} could take them`;
+    const message = `the replicas of VM ${vm.name} stay in the failed or full pool of ${state.host(stuck)?.name}, although ${spare?.name} could take them`;
     throw new Violation(REPLICA_HOST_REPLACED, message);
   }
 }

@@ -55,7 +55,7 @@ function keptVm(state: ClusterState, name: string, { uid }: Promised): Vm {
   const vm = state.vm(name);
   if (vm?.uid !== uid || vm.deleting) broken(name, 'it is deleted');
   if (vm.spec.disposable === true) broken(name, 'it is disposable');
-  const set = state.table('vmset').get(vm.memberOf?.set ?? '');
+  const set = state.table('vmset').get(vm.memberOf?.set);
   if (set?.deleting === true || (vm.memberOf?.ordinal ?? -1) >= (set?.replicas ?? 0)) {
     broken(name, 'its set is going to delete it');
   }

@@ -19,7 +19,7 @@ const NOTICE_MS = 3_000;
 
 function hasOtherMember(state: ClusterState, { name, memberOf }: Vm): boolean {
   return [...state.vms()].some((other) => {
-    const host = state.host(other.assignment?.hostId ?? 0);
+    const host = state.host(other.assignment?.hostId);
     const stays = host?.reachable === true && host.shutdownIndex === undefined && other.moving === undefined;
     return other.name !== name && other.memberOf?.uid === memberOf?.uid && serves(other) && stays;
   });

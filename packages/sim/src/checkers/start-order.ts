@@ -45,7 +45,7 @@ function vmsNamed(state: ClusterState, name: string): Vm[] {
 /** A restart does not wait for a predecessor that is broken, has no host, or whose host is away. */
 function isOutOfOrder(state: ClusterState, { assignment, status }: Vm): boolean {
   return (
-    state.host(assignment?.hostId ?? 0)?.reachable !== true ||
+    state.host(assignment?.hostId)?.reachable !== true ||
     ['unhealthy', 'failed', 'pending', 'lost'].includes(status.phase)
   );
 }
@@ -192,7 +192,7 @@ export class StartOrderRules implements WorldObserver {
     for (const successor of state.vms()) {
       if (successor.power !== 'stopped' || !startsAfter(successor, vm)) continue;
       const there = this.#hostOf(successor);
-      const isSeen = successor.status.pid !== undefined && state.host(there?.id ?? 0)?.reachable === true;
+      const isSeen = successor.status.pid !== undefined && state.host(there?.id)?.reachable === true;
       if (there !== undefined && there.id === successor.assignment?.hostId && (there === host || isSeen))
         throw new Violation(
           STOP_ORDER,

@@ -51,12 +51,12 @@ export const VOTE_FIRST = rule('L2 vote-first', {
 const SINCE_FORMAT = 6;
 
 function isUp(state: ClusterState, vm: Vm | undefined): vm is Vm {
-  return vm !== undefined && serves(vm) && !isLeaving(vm) && state.host(vm.assignment?.hostId ?? 0)?.reachable === true;
+  return vm !== undefined && serves(vm) && !isLeaving(vm) && state.host(vm.assignment?.hostId)?.reachable === true;
 }
 
 /** The places of the VM's set, with their members. Empty for a VM that no set needs. */
 function placesOf(state: ClusterState, { memberOf }: Vm): (Vm | undefined)[] {
-  const set = state.table('vmset').get(memberOf?.set ?? '');
+  const set = state.table('vmset').get(memberOf?.set);
   if (set === undefined || set.deleting || set.uid !== memberOf?.uid || memberOf.ordinal >= set.replicas) return [];
   return Array.from({ length: set.replicas }, (_, ordinal) => state.vm(`${set.name}-${ordinal}`));
 }
@@ -64,7 +64,7 @@ function placesOf(state: ClusterState, { memberOf }: Vm): (Vm | undefined)[] {
 /** Whether the VM serves, and its set has as many other members down as it allows. */
 export function lacksOthers(state: ClusterState, vm: Vm): boolean {
   const down = placesOf(state, vm).filter((other) => !isUp(state, other)).length;
-  const most = state.table('vmset').get(vm.memberOf?.set ?? '')?.maxUnavailable ?? 1;
+  const most = state.table('vmset').get(vm.memberOf?.set)?.maxUnavailable ?? 1;
   return isUp(state, vm) && down >= most;
 }
 
@@ -160,7 +160,7 @@ export class UpkeepRules {
   }
 
   #needSpare(state: ClusterState, vm: Vm, what: string): void {
-    const set = state.table('vmset').get(vm.memberOf?.set ?? '');
+    const set = state.table('vmset').get(vm.memberOf?.set);
     const down = placesOf(state, vm).filter((member) => !this.#works(state, member)).length;
     if (set === undefined || down <= set.maxUnavailable) return;
     throw new Violation(

@@ -13,7 +13,6 @@ import {
   summarise,
 } from './soak-report.ts';
 
-/** Options of a soak. */
 export interface SoakOptions {
   readonly seeds: readonly [first: number, last: number];
   readonly jobs: number;

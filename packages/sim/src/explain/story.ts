@@ -29,7 +29,6 @@ const WINDOW_MS = 8_000;
 /** Virtual time in ms for which a fault still has effects after its end. */
 const FELT_MS = 5_000;
 
-/** One host in the story. */
 export interface HostStory {
   readonly name: string;
   /** Its state at the moment of the story. */

@@ -56,7 +56,6 @@ export interface NodeOutput {
   readonly reads: readonly ReadState[];
 }
 
-/** One node. */
 export class ExploredNode {
   readonly id: NodeId;
   readonly #scenario: Scenario;

@@ -24,7 +24,6 @@ export interface Ledger {
   readonly reads: readonly { readonly context: string; readonly least: LogIndex }[];
 }
 
-/** An empty ledger. */
 export const EMPTY_LEDGER: Ledger = { leaders: [], committed: [], reads: [] };
 
 /** A step of one node in the group. */

@@ -10,7 +10,6 @@ import { AS_IT_IS, canonical } from './canonical.ts';
 import { describeStep, type Step } from './node-input.ts';
 import { ELECTION_TICKS, firstState, type Scenario } from './scenario.ts';
 
-/** A written path. */
 export interface WrittenPath {
   readonly text: string;
   /** The nodes at the end of the path. */

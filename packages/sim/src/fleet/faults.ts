@@ -4,7 +4,6 @@ import type { Fleet } from './fleet.ts';
 import type { FleetHost } from './host.ts';
 import { isThin } from './network.ts';
 
-/** A fault of a fleet. */
 export interface FleetFault {
   readonly summary: string;
   /** Runs the fleet until the fault has ended. Returns the agents that may have lost their leases. */

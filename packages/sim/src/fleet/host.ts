@@ -63,7 +63,6 @@ interface Daemon {
   readonly transport: FleetTransport;
 }
 
-/** One host. */
 export class FleetHost {
   readonly lease = new LeaseWatch();
   /** Handshakes that it has begun for others. */

@@ -22,7 +22,6 @@ export function isThin(id: NodeId): boolean {
   return id % THIN_EVERY === 0;
 }
 
-/** The network of one fleet. */
 export class FleetNetwork<Transport> {
   /** The running daemons. */
   readonly transports = new Map<NodeId, Transport>();

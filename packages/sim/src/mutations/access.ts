@@ -32,7 +32,7 @@ export const ACCESS_MUTATIONS: readonly Mutation[] = [
   }),
   bug('permit-outlives-key', 'a permit holds although its key was revoked', WHERE, {
     find: 'if (permit.key !== undefined) {',
-    replace: "if (state.table('key').get(permit.key ?? '') !== undefined) {",
+    replace: "if (state.table('key').get(permit.key) !== undefined) {",
   }),
   bug('permit-of-former-key', 'a permit holds for a new key with the same secret', WHERE, {
     find: 'key.createdIndex > checkedAt',

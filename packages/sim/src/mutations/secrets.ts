@@ -6,11 +6,11 @@ const WHERE = { budget: 40, workload: 'secrets', profile: 'leases', hosts: 3 } a
 /** The planted bugs. */
 export const SECRET_MUTATIONS: readonly Mutation[] = [
   bug('secret-for-every-agent', 'the secret of a VM is wrapped for all agents', WHERE, {
-    find: '[...ofVms].map((id) => state.host(id ?? 0))',
+    find: '[...ofVms].map((id) => state.host(id))',
     replace: '(ofVms.size > 0 ? state.hosts() : [])',
   }),
   bug('secret-for-no-agent', 'an agent gets no wrap for its VM', WHERE, {
-    find: '[...ofVms].map((id) => state.host(id ?? 0))',
+    find: '[...ofVms].map((id) => state.host(id))',
     replace: '[]',
   }),
   bug('wrap-outlives-vm', 'an agent keeps a wrap after its VM has gone', WHERE, {

@@ -45,7 +45,6 @@ export interface FaultRates {
   readonly misbehave?: number;
 }
 
-/** A profile. */
 export interface Profile {
   readonly name: string;
   /** One line for `list`. */

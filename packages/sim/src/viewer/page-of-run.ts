@@ -13,7 +13,6 @@ function escapeHtml(text: string): string {
   return text.replace(/[&<>"]/g, (character) => `&#${character.charCodeAt(0)};`);
 }
 
-/** The page. */
 function pageOf(run: RecordedRun): string {
   const packed = deflateRawSync(encodeRun(run), { level: 9 });
   const parts: Readonly<Record<string, string>> = {

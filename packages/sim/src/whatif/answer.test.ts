@@ -69,7 +69,7 @@ t.test('a guest from a flake fails over with the volume of its own image', async
   assert(vm?.volumes?.length === 1, 'its image is a volume');
   // The reference of a real flake says nothing about its images.
   state.put({ ...vm, spec: { ...vm.spec, source: { ...source, ref: 'github:people/db' } } });
-  const host = state.host(vm.assignment?.hostId ?? 0)?.name ?? '';
+  const host = state.host(vm.assignment?.hostId)?.name ?? '';
   const got = answer(new Original(state, 'n1', grown.leader?.clock.wallMs ?? 0), { type: 'dies', host }, 1);
   t.same(outcomes(got), ['db moves']);
 });
@@ -80,9 +80,9 @@ t.test('a VM with a fresh replica fails over with its data, as the quick forecas
   const replicated = grownCluster(new SeededRandom(1), 3, 3, [create], 'instant');
   const state = stateOf(replicated);
   const wallMs = replicated.leader?.clock.wallMs ?? 0;
-  const host = state.host(state.vm('db')?.assignment?.hostId ?? 0);
+  const host = state.host(state.vm('db')?.assignment?.hostId);
   assert(host !== undefined, 'the VM has a host');
-  const holder = state.host(state.vm('db')?.replication?.hostIds[0] ?? 0)?.name;
+  const holder = state.host(state.vm('db')?.replication?.hostIds[0])?.name;
   const quick = (afterMs: number) => complete(forecastHost(snapshotOf(state, wallMs + afterMs), host, 'dies')).vms;
   const moves = { outcome: 'moves', message: /^continues from its replica, and loses at most 30 ?s of writes$/ };
   const got = answer(new Original(state, 'n1', wallMs), { type: 'dies', host: host.name }, 2);

@@ -66,7 +66,7 @@ function unknownSteps(
 function runnerOf({ state }: Original, fates: readonly RunFate[]): VmAnswer['runner'] {
   const ways = fates.flatMap(({ name, to, runner }) => {
     const vm = state.vm(name);
-    const host = state.hostByName(to ?? '');
+    const host = state.hostByName(to);
     return runner === undefined || vm === undefined || host === undefined ? [] : [runnerAfterLoss(state, vm, host)];
   });
   return (['builds', 'copies', 'ready'] as const).find((way) => ways.includes(way));
@@ -78,7 +78,7 @@ function isPlanned(question: Question): boolean {
 
 function noteOf({ state }: Original, question: Question, fates: readonly RunFate[]): string {
   const moves = isPlanned(question) ? fates.filter(({ outcome }) => outcome === 'moves') : [];
-  return moves.map(({ name, to }) => coldNote(state, state.vm(name), state.hostByName(to ?? ''))).find(Boolean) ?? '';
+  return moves.map(({ name, to }) => coldNote(state, state.vm(name), state.hostByName(to))).find(Boolean) ?? '';
 }
 
 function vmAnswers(original: Original, question: Question, results: readonly Result[]): VmAnswer[] {

@@ -45,7 +45,6 @@ const QUIET_MS = 2_000;
 /** Time limit in ms of an election or a command. */
 const ANSWER_MS = 30_000;
 
-/** One run. */
 export class Run {
   readonly original: Original;
   readonly world: World;
@@ -137,13 +136,13 @@ export class Run {
 
   /** Counts the VMs of a host as concerned, also if nothing happens to them. */
   follow(host: string): void {
-    for (const { name } of this.#state.vmsOnHost(this.#state.hostByName(host)?.id ?? 0)) this.#entry(name);
+    for (const { name } of this.#state.vmsOnHost(this.#state.hostByName(host)?.id)) this.#entry(name);
   }
 
   /** A host loses its power, and never returns. */
   kill(name: string): void {
     this.#dead.add(name);
-    for (const vm of this.#state.vmsOnHost(this.#state.hostByName(name)?.id ?? 0)) this.#ended(vm.name);
+    for (const vm of this.#state.vmsOnHost(this.#state.hostByName(name)?.id)) this.#ended(vm.name);
     this.world.host(name)?.wipe();
   }
 
@@ -162,7 +161,7 @@ export class Run {
     const before = this.original.state;
     return [...this.#followed].flatMap(([name, followed]) => {
       const vm = this.#state.vm(name);
-      const from = before.host(before.vm(name)?.assignment?.hostId ?? 0)?.name;
+      const from = before.host(before.vm(name)?.assignment?.hostId)?.name;
       if (vm === undefined || from === undefined || !matters(this.#state, vm)) return [];
       const fate = this.#fateOf(vm, from, followed);
       const isLive = fate.outcome === 'moves' && followed.wasPaused === true && followed.wasInterrupted !== true;
@@ -172,7 +171,7 @@ export class Run {
 
   #fateOf(vm: Vm, from: string, followed: Followed): Omit<RunFate, 'downMs' | 'isLive'> {
     const { downMs, downSinceMs, wasInterrupted, preemptedFor } = followed;
-    const host = this.#state.host(vm.assignment?.hostId ?? 0);
+    const host = this.#state.host(vm.assignment?.hostId);
     const isDown = downSinceMs !== undefined;
     if (isDown && this.hasLostQuorum) return fateWithoutQuorum(vm, from);
     const plain = { name: vm.name, from, reason: '', message: '', remedy: '' } as const;

@@ -74,7 +74,7 @@ const restore: Wish = (view) => {
 
 const restoreInPlace: Wish = (view) => {
   const backup = view.repository.snapshots.get(view.pick(own(view))?.id ?? '');
-  const vm = view.state.vm(backup?.vm ?? '');
+  const vm = view.state.vm(backup?.vm);
   if (backup === undefined || vm === undefined) return undefined;
   const on = vm.assignment?.hostId ?? anyHost(view);
   const volumes = backup.volumes.map(({ madeAs, ...one }) => ({ ...one, ...(madeAs && { madeAs }) }));

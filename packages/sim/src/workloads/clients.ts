@@ -111,7 +111,6 @@ export class Clients {
   }
 }
 
-/** One client. */
 class Client {
   readonly #all: Clients;
   readonly #number: number;

@@ -63,7 +63,6 @@ export function randomFiles(random: Random, collection: string, state: ClusterSt
 
 type Asked = Extract<Command, { type: 'collectionApply' | 'vmUpdate' | 'vmDelete' }>;
 
-/** The users. */
 export function collectionUsers(world: World, random: Random, trace: Trace, rules: CollectionRules): Asker<Asked> {
   let sequence = 1;
   const context = { uid: () => `c${sequence++}`, sees: () => true, refusal: () => undefined };

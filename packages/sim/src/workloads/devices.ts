@@ -40,7 +40,7 @@ function choose(state: ClusterState, pick: Pick, random: Random): Asked {
   }
   // Nothing is placed on a lost host, so only a VM that has stayed there can ask for a frozen guest's device.
   const stranded = [...state.vms()].filter(
-    ({ name, assignment }) => STAYING.test(name) && state.host(assignment?.hostId ?? 0)?.reachable === false,
+    ({ name, assignment }) => STAYING.test(name) && state.host(assignment?.hostId)?.reachable === false,
   );
   const name = (kind >= 12 && pick(stranded)?.name) || `user-${random.below(VMS)}`;
   const stays = STAYING.test(name);

@@ -13,7 +13,7 @@ import type { Pick } from './asker.ts';
 const HELD_TURNS = 50;
 
 function hasLostHost(state: ClusterState, vm: Vm): boolean {
-  return state.host(vmVolumes(vm)[0]?.place?.hostId ?? 0)?.reachable !== true;
+  return state.host(vmVolumes(vm)[0]?.place?.hostId)?.reachable !== true;
 }
 
 /** Draws the requests of these users. */

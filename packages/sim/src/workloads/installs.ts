@@ -88,7 +88,7 @@ export class InstallParts implements Parts {
 
   #choose(state: ClusterState, pick: Pick): Asked[] {
     const target = pick(this.#machines);
-    const server = state.hostByName(pick(BOOT_SERVERS) ?? '');
+    const server = state.hostByName(pick(BOOT_SERVERS));
     const kind = this.#random.below(20);
     if (target === undefined || server === undefined) return [];
     const name = `new${this.#machines.indexOf(target)}`;

@@ -81,7 +81,7 @@ function disturb(state: ClusterState, vm: Vm, pick: Pick): Command[] {
 
 function wishes(state: ClusterState, pick: Pick, random: Random): Command[] {
   const snapshots = [...state.table('snapshot').all()];
-  const copied = state.vm(pick(snapshots.filter(isPending))?.vm ?? '');
+  const copied = state.vm(pick(snapshots.filter(isPending))?.vm);
   if (copied !== undefined && random.below(6) === 0) return disturb(state, copied, pick);
   const vm = pick([...state.vms()]);
   if (vm === undefined) return [];

@@ -79,7 +79,7 @@ export function tidyRequests(state: ClusterState, mustGo: (volume: VmVolume | St
     if (deleting === true) continue;
     const heir = mirror?.peer?.host ?? [...state.hosts()][0]?.name ?? '';
     if (mustGo(volume)) asked.push({ type: 'volumeDelete', uid });
-    else if (state.host(place?.hostId ?? 0) === undefined) asked.push({ type: 'volumeMove', uid, host: heir });
+    else if (state.host(place?.hostId) === undefined) asked.push({ type: 'volumeMove', uid, host: heir });
   }
   return asked;
 }

@@ -17,7 +17,6 @@ export interface VmView {
   readonly deleting: boolean;
 }
 
-/** The result of a read. */
 export interface ReadResult {
   readonly vm: VmView | null;
   /** Secret hash of a token. */

@@ -111,7 +111,6 @@ export function chooseVm({ random }: OperationSource): string {
   return `vm-${random.below(VMS)}`;
 }
 
-/** Reads a VM. */
 export function vmRead(source: OperationSource): Operation {
   return { type: 'read', object: `vm/${chooseVm(source)}` };
 }

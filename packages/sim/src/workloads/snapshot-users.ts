@@ -49,7 +49,6 @@ const UNATTENDED: readonly string[] = ['db-0', 'db-1'];
 interface View {
   readonly state: ClusterState;
   readonly vm: Vm;
-  /** One of its volumes. */
   readonly volume: VmVolume | undefined;
   /** One of the volumes without a VM. */
   readonly stored: StoredVolume | undefined;

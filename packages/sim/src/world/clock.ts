@@ -11,7 +11,6 @@ export interface TrueTime {
   readonly nowMs: number;
 }
 
-/** The clocks of one host. */
 export class HostClock {
   readonly #time: TrueTime;
   /** True and monotonic time at the last rate change. */

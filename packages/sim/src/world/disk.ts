@@ -23,7 +23,6 @@ export interface DiskLatency {
   readonly slowMs: number;
 }
 
-/** Options of a disk. */
 export interface DiskOptions {
   readonly clock: DiskClock;
   /** The disk's own generator. It draws once or twice per batch, crash and rot. */

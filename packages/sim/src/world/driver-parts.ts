@@ -86,7 +86,6 @@ export interface DriverDisks {
   write(volumes: readonly AttachedVolume[]): void;
 }
 
-/** The machine of a driver. */
 export interface DriverMachine {
   /** The process of a VM begins or ends, for any reason. */
   onProcess(uid: string, runs: boolean): void;

@@ -16,7 +16,6 @@ const PLACES = {
   store: { type: 'share', path: '/nix/store', readOnly: true },
 } as const satisfies Record<string, DataPlace>;
 
-/** The name of a place. */
 export type PlaceName = keyof typeof PLACES;
 
 /** The text with which a source declares these places. */

@@ -36,7 +36,6 @@ interface Waiting {
   readonly done: CommandDone;
 }
 
-/** The clients of one host. */
 export class HostClients implements ClientPort {
   readonly #hostName: string;
   readonly #input: (input: LoopInput) => void;

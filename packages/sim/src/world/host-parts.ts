@@ -26,7 +26,6 @@ import type { Timeline } from './timeline.ts';
 export type HostLoopOptions = Pick<LoopOptions, 'compactAfterEntries' | 'keepEntries' | 'lagEntries'> &
   Partial<Pick<LoopOptions, 'electionTicks' | 'heartbeatTicks' | 'reads' | 'loadPerTick'>>;
 
-/** One run of the daemon. */
 export interface DaemonRun {
   /** Its number on this machine. */
   readonly boot: number;

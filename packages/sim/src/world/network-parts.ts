@@ -13,7 +13,6 @@ export interface NetworkClock {
   after(delayMs: number, run: () => void): unknown;
 }
 
-/** Options of a network. */
 export interface SimNetworkOptions {
   readonly clock: NetworkClock;
   /** The network's own generator. Every link forks one from it. */

@@ -24,7 +24,6 @@ export interface KeptState extends SavedState {
  */
 export type Condition = 'fine' | 'full' | 'refusing' | 'silent' | 'patchy';
 
-/** One repository. */
 export class Repository {
   readonly name: string;
   readonly snapshots = new Map<string, Kept>();

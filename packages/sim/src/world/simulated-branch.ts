@@ -23,7 +23,6 @@ export interface Content {
   readonly systems: ReadonlyMap<string, string>;
 }
 
-/** A commit. */
 export interface Commit extends Content {
   readonly id: string;
   readonly parent: Commit | undefined;
@@ -41,7 +40,6 @@ export function contains(commit: Commit | undefined, id: string): boolean {
   return commit !== undefined && (commit.id === id || contains(commit.parent, id));
 }
 
-/** The branch. */
 export class SimulatedBranch {
   /** Each head that it has had, oldest first. A forced push can bring one back. */
   readonly heads: Commit[] = [];

@@ -35,7 +35,6 @@ export interface Store {
 /** Where a host found the runner of a VM that had been built before. */
 export type RunnerSource = 'store' | 'peer' | 'build';
 
-/** The stores. */
 export class SimulatedStores {
   /** Whether copies fail and hang at random. */
   isFlaky = true;

@@ -31,7 +31,6 @@ import { SimulatedSources } from './simulated-sources.ts';
 import type { Tampering } from './tampering.ts';
 import { Timeline } from './timeline.ts';
 
-/** Options of a world. */
 export interface WorldOptions {
   readonly random: Random;
   readonly links: LinkProfile;

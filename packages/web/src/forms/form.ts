@@ -57,7 +57,6 @@ export interface Step {
   readonly undo?: () => Promise<unknown>;
 }
 
-/** A form. */
 export interface Form {
   readonly title: string;
   /** The text of its button. */

@@ -17,7 +17,6 @@ import { VolumesPage } from '../pages/volumes.ts';
 import { WhatIfPage } from '../pages/whatif.ts';
 import { onDemand } from '../parts/on-demand.ts';
 
-/** A section. */
 export interface Section {
   readonly path: string;
   readonly title: string;
@@ -37,7 +36,6 @@ export interface Section {
 const later = (name: `${'Audit' | 'Backups' | 'Devices' | 'Users'}Page`) =>
   onDemand<object>(null, async () => (await import('../pages/later/pages.ts'))[name]);
 
-/** All sections. */
 export const SECTIONS: readonly Section[] = [
   {
     path: '/',

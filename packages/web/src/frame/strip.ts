@@ -36,7 +36,6 @@ function objects(kind: Work['kind'], work: string, group: readonly Work[], volum
   return [kind === 'vm' ? link(work in PHASES ? `/vms?state=${work}` : '/vms', counted) : counted];
 }
 
-/** The strip. */
 export function Strip(): View {
   const volumes = useRead('listVolumes', { query: LOCAL }, ['volume']).data?.items ?? [];
   const all = workOf({

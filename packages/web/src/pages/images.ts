@@ -37,7 +37,6 @@ function deletion({ name, project, id }: ImageView): View {
   });
 }
 
-/** The page. */
 export function ImagesPage(): View {
   const actions = formButton({
     label: 'Add image',

@@ -69,7 +69,6 @@ function clusterCards({
   );
 }
 
-/** The page. */
 export function SettingsPage(): View {
   const reading = useCell(cluster);
   return page(

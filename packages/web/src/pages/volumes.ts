@@ -69,7 +69,6 @@ function peerButton(volume: VolumeView): View {
   });
 }
 
-/** The page. */
 export function VolumesPage(): View {
   const reading = useRead('listVolumes', { query: LOCAL }, ['volume', 'vm', 'host', 'snapshot', 'mirror']);
   const hasMirrors = reading.data?.items.some(({ mirror }) => mirror !== undefined) === true;

@@ -130,7 +130,6 @@ function AllHosts(): View {
   );
 }
 
-/** The page. */
 export function WhatIfPage(): View {
   const [name] = useParameter('host');
   return name === '' ? h(AllHosts, null) : h(OneHost, { name });

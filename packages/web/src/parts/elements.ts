@@ -19,7 +19,6 @@ export const code = (text: string | null | undefined): View => text && h('code',
 export const link = (href: string, ...children: View[]): View => h('a', { href }, ...children);
 /** A state in one word. */
 export const badge = (tone: Tone, text: string): View => h('span', { class: `badge ${tone}` }, text);
-/** A button. */
 export const button = (label: View, onClick: () => void, classes = ''): View =>
   h('button', { type: 'button', class: classes, onClick }, label);
 

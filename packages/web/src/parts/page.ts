@@ -28,7 +28,6 @@ function PageHead({ title, parent, state, actions, command: line }: Head): View 
   );
 }
 
-/** A page. */
 export const page = (head: Head, ...children: View[]): View => box('page', h(PageHead, head), ...children);
 
 /** Says that there is nothing, and how to get something. */

@@ -13,7 +13,6 @@ const SPARE_ROWS = 10;
 /** A table with more rows is long. */
 const SHORT_MAX = 150;
 
-/** A column. */
 export interface Column<Row> {
   readonly head: View;
   cell(row: Row): View;
@@ -26,7 +25,6 @@ export interface Column<Row> {
   readonly classes?: string;
 }
 
-/** A table. */
 export interface TableProps<Row> {
   readonly label: string;
   readonly columns: readonly Column<NoInfer<Row>>[];
@@ -119,7 +117,6 @@ function Table<Row>({ label, columns, rows, id, filter, long = rows.length > SHO
   );
 }
 
-/** A table. */
 export function table<Row>(props: TableProps<Row>): View {
   return props.rows.length === 0 ? props.empty : h(Table<Row>, props);
 }

@@ -21,7 +21,6 @@ export interface Start {
   readonly epoch: number;
 }
 
-/** One host. */
 export class MirrorHost {
   readonly id: number;
   /** Commands on their way to the log, by the key of their decision. */

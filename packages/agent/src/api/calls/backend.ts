@@ -53,7 +53,6 @@ export interface RequestOptions {
   readonly signal: AbortSignal;
 }
 
-/** Options of a join. */
 export interface JoinOptions extends Omit<RequestOptions, 'requestId'> {
   /** Join the recovered version of this host's cluster even though the old cluster still has a quorum. */
   readonly abandon: boolean;

@@ -5,7 +5,6 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 /** Number of items converted to text per turn of the event loop. This takes about 2 ms for VMs. */
 const PIECE_ITEMS = 128;
 
-/** A list answer. */
 export interface ListAnswer {
   readonly items: readonly unknown[];
 }

@@ -85,7 +85,7 @@ function pruneBackupTarget(call: Call<'pruneBackupTarget'>): Promise<RouteResult
 
 /** A deletion reaches only one of a schedule's two targets. */
 function secondCopyNotes(state: ClusterState, backup: Stored): string[] {
-  const { target, copyTo } = state.table('backupschedule').get(backup.schedule ?? '')?.settings ?? {};
+  const { target, copyTo } = state.table('backupschedule').get(backup.schedule)?.settings ?? {};
   if (copyTo === undefined || !isOwn(state, backup)) return [];
   if (backup.target === target)
     return [`any copy in ${copyTo} stays: \`n3xctl backup list ${backup.vm}\` shows its id`];

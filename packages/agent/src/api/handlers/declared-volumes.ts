@@ -32,7 +32,7 @@ export async function adoptVolumes(call: Call<'adoptVolumes'>): Promise<RouteRes
   const { name } = call.params;
   const state = await call.stateFor('linearizable');
   const vm = knownVm(state, name);
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   // There is nothing to measure, and the state machine has the answer.
   if (host?.reachable !== true || vm.dataPlaces === undefined || vm.volumeTransfer !== undefined)
     return await propose(call, []);

@@ -55,7 +55,7 @@ export class DeviceCheck {
       const state = this.#call.stateNow();
       // The command refuses a device that does not exist or is not granted.
       if (known.includes(device) || whyUnusable(state, name, spec, device) !== undefined) continue;
-      const only = state.host(state.vm(name)?.assignment?.hostId ?? 0)?.name ?? spec.placement.host;
+      const only = state.host(state.vm(name)?.assignment?.hostId)?.name ?? spec.placement.host;
       const mappings = state.table('device').get(device)?.mappings ?? [];
       const names = mappings.map(({ host }) => host).filter((host) => host === (only ?? host));
       const hosts = [...state.hosts()].filter((host) => names.includes(host.name));

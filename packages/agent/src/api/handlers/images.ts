@@ -81,7 +81,7 @@ export const UPLOAD: HostUpgrade = {
   halfOpen: true,
   locate: (backend, state, name, isForwarded) => {
     const { id, source, content, failure, copies } = knownObject(state, 'image', name);
-    const host = source.type === 'upload' && content === undefined ? state.host(copies[0]?.hostId ?? 0) : undefined;
+    const host = source.type === 'upload' && content === undefined ? state.host(copies[0]?.hostId) : undefined;
     const isHere = host?.id === backend.local().hostId;
     if (host === undefined || (isForwarded && !isHere)) {
       throw new N3xError('N3X_CONFLICT', `image ${name} ${failure ? `has failed: ${failure}` : 'waits for no file'}`);

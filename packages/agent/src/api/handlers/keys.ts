@@ -37,7 +37,7 @@ function reachOf(call: AnyCall): Reach {
 
 function describe(call: AnyCall, principal: Principal | undefined): Whoami {
   const state = call.stateNow();
-  const key = state.table('key').get(principal?.key ?? '');
+  const key = state.table('key').get(principal?.key);
   const role = isConfined(state, call.backend.local().hostId ?? 0) ? 'viewer' : 'admin';
   return {
     principal: principal?.name ?? call.caller.name,

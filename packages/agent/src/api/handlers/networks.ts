@@ -66,7 +66,7 @@ export async function refuseLargePackets(
   { name, spec }: Call<'createNetwork'>['body'],
 ): Promise<void> {
   if (spec.link?.vxlan === undefined || spec.link.mtu === undefined) return;
-  const host = call.stateNow().host(call.backend.local().hostId ?? 0);
+  const host = call.stateNow().host(call.backend.local().hostId);
   const address = host && underlayOf(host);
   const link = address === undefined ? undefined : await call.backend.networks.linkWith(address);
   if (link === undefined) return;

@@ -78,7 +78,7 @@ async function partOf(call: Call<'getVmUsageHistory'>, host: Host, vm: Vm, endMs
 /** The history from the VM's keeper. Without one, any host may have it. */
 async function gather(call: Call<'getVmUsageHistory'>, vm: Vm): Promise<Part> {
   const state = call.stateNow();
-  const keeper = state.host(keeperOf(vm) ?? 0);
+  const keeper = state.host(keeperOf(vm));
   const hosts = [...state.hosts()];
   const here = call.backend.local().hostId;
   const asked = keeper === undefined ? hosts.filter(({ id, reachable }) => reachable || id === here) : [keeper];

@@ -134,7 +134,7 @@ async function getVmUsage(call: Call<'getVmUsage'>): Promise<RouteResult<'getVmU
   const { name } = call.params;
   const vm = call.stateNow().vm(name) ?? (await call.stateFor('linearizable')).vm(name);
   if (vm === undefined) throw unknownObject(call.stateNow(), 'vm', name);
-  const host = call.stateNow().host(vm.assignment?.hostId ?? 0);
+  const host = call.stateNow().host(vm.assignment?.hostId);
   if (host === undefined) return { usage: null };
   if (isHere(call, host)) return { usage: (await measure(call, host, [vm])).items[0] ?? null };
   const { usage } = await ask(call, host, ROUTES.getVmUsage.answer.schema, call.timeoutMs);
@@ -146,7 +146,7 @@ async function getVmGuest(call: Call<'getVmGuest'>): Promise<RouteResult<'getVmG
   const { name } = call.params;
   const vm = call.stateNow().vm(name) ?? (await call.stateFor('linearizable')).vm(name);
   if (vm === undefined) throw unknownObject(call.stateNow(), 'vm', name);
-  const host = call.stateNow().host(vm.assignment?.hostId ?? 0);
+  const host = call.stateNow().host(vm.assignment?.hostId);
   if (host === undefined) return { guest: null };
   if (isHere(call, host)) return { guest: await call.backend.askGuest(vm) };
   try {

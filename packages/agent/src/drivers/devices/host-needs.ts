@@ -6,7 +6,6 @@ import { type Exec, toolEnvironment } from '../../base/exec.ts';
 import { hasCode, namesIn } from '../../base/files.ts';
 import { entriesOf, type Hardware, linked } from '../host/hardware.ts';
 
-/** A host with devices. */
 export interface DeviceHost {
   readonly name: string;
   /** The directory with `sys` and `dev`. Tests use their own. */

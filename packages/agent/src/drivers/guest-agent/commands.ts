@@ -72,7 +72,6 @@ const TABLE = {
   ),
 };
 
-/** The name of a command. */
 export type CommandName = keyof typeof TABLE;
 /** The arguments of a command. Undefined if it has none. */
 export type Given<Name extends CommandName> = NonNullable<(typeof TABLE)[Name]['given']>[0];

@@ -133,7 +133,6 @@ const TABLE = {
   'announce-self': takes<{ initial: number; step: number; max: number; rounds: number }>(),
 };
 
-/** The name of a command. */
 export type CommandName = keyof typeof TABLE;
 /** The arguments of a command. Undefined if it has none. */
 export type Given<Name extends CommandName> = NonNullable<(typeof TABLE)[Name]['given']>[0];

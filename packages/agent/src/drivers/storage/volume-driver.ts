@@ -49,7 +49,6 @@ const MAX_COPIES = 2;
 /** A first replica or a comparison can take hours. So many of them go on beside the others, once they have taken so long. */
 const LONG_FETCH = { maximum: 8, afterMs: 10_000 } as const;
 
-/** Options of the driver. */
 export interface VolumeDriverOptions {
   readonly pools: readonly Pool[];
   /** Name of this host, for messages. */
@@ -78,7 +77,6 @@ export interface VolumeDriverOptions {
   readonly reads?: PoolReads;
 }
 
-/** The volume driver. */
 export class VolumeDriver implements VolumePort {
   readonly store: VolumeStore;
   readonly snapshots: SnapshotStore;

@@ -26,7 +26,6 @@ export interface SystemPlaces {
   readonly path: string;
 }
 
-/** The places of this host. */
 export function hostPlaces(dataDir: string): SystemPlaces {
   return {
     directory: join(dataDir, 'rollout'),

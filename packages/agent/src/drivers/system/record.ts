@@ -48,7 +48,6 @@ export interface UnitsBefore {
   readonly failed: readonly string[];
 }
 
-/** Directory of the record. */
 export function recordDirectory({ directory }: Pick<SystemPlaces, 'directory'>): string {
   return join(directory, 'change');
 }

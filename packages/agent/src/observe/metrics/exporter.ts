@@ -35,7 +35,6 @@ async function openFiles(): Promise<number> {
   return (await readdir('/proc/self/fd')).length - 1;
 }
 
-/** The figures of this process. */
 function processFigures(files: number | undefined): Families {
   const { user, system } = process.cpuUsage();
   return [

@@ -134,7 +134,7 @@ function* vmCounts(state: ClusterState, wallMs: number): Families {
   let oldestMs = wallMs;
   for (const batch of batchesOf(state)) {
     for (const vm of batch) {
-      const phase = effectivePhase(vm, state.host(vm.assignment?.hostId ?? 0));
+      const phase = effectivePhase(vm, state.host(vm.assignment?.hostId));
       phases.add(phase);
       if (vm.moving !== undefined) moves.add(vm.moving.cause);
       if (phase === 'pending') oldestMs = Math.min(oldestMs, vm.status.sinceMs);

@@ -12,7 +12,6 @@ export interface Scope {
 /** All metrics. */
 export const EVERYTHING: Scope = { host: true, process: true, vm: () => true };
 
-/** The metrics of one host. */
 export interface HostMetrics {
   /** The text of a scrape. It needs no quorum and no other host. */
   text(scope: Scope): Promise<Buffer>;

@@ -95,5 +95,4 @@ export const METRICS = {
   process_start_time_seconds: gauge('Start of n3xd, in seconds since 1970.'),
 } as const;
 
-/** The name of a metric. */
 export type MetricName = keyof typeof METRICS;

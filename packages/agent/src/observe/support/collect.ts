@@ -71,7 +71,7 @@ function vmSources(
     missing.push({ what: 'logs of VMs', why: 'only a running member knows which secrets to remove from them' });
     return [];
   }
-  const vms = [...running.state.vmsOnHost(running.local.hostId ?? 0)].filter(({ name }) => sees(name));
+  const vms = [...running.state.vmsOnHost(running.local.hostId)].filter(({ name }) => sees(name));
   const failed = vms.filter(
     ({ status, revision }) =>
       status.phase === 'failed' ||

@@ -17,7 +17,6 @@ import { type Coming, inRestoreOrder, type Last, lastOfEach, namesakes, ofCluste
 /** Maximum number of jobs that it has not waited for. The cluster limits the active jobs, and forgets old ones. */
 const JOBS_MAX = 64;
 
-/** One run. */
 class Run {
   readonly results = new Map<string, Restored>();
   /** The backups of the VMs that do not exist. */

@@ -263,7 +263,6 @@ function addSingleFiles(add: AddVerb): void {
     .option('--force', 'replace the file if it exists');
 }
 
-/** Adds the noun. */
 export function addBackups(program: Command, terminal: Terminal): void {
   const noun = program.command('backup').description('back up VMs with restic, and restore them');
   const add = verbsOf(noun, terminal);

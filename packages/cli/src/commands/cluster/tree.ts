@@ -20,7 +20,6 @@ const SETTINGS = `Settings:
 
 const TEST_FLAGS = ['host', 'pool', 'network', 'target', 'only', 'nixos', 'failover', 'withoutKvm'];
 
-/** Adds the noun. */
 export function addCluster(program: Command, terminal: Terminal): void {
   const cluster = program.command('cluster').description('create, join, inspect and back up the cluster');
   const add = verbsOf(cluster, terminal);

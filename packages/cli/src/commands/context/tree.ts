@@ -41,7 +41,6 @@ export function addLogin(program: Command, terminal: Terminal): void {
   });
 }
 
-/** Adds the noun. */
 export function addContexts(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('context').description('choose between remote clusters'), terminal);
   add({

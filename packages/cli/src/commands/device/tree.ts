@@ -5,7 +5,6 @@ import { repeated, verbsOf } from '../../verbs/verb.ts';
 
 const DEVICE = ['<device>', 'name of the device'] as const;
 
-/** Adds the noun. */
 export function addDevice(program: Command, terminal: Terminal): void {
   const add = verbsOf(
     program.command('device').description('PCI passthrough, USB passthrough and shared folders for VMs'),

@@ -24,7 +24,6 @@ function withSettings(command: Command): Command {
     .option('--take', 'take over objects that were made by hand or by another collection');
 }
 
-/** Adds the noun. */
 export function addFollows(program: Command, terminal: Terminal): void {
   const noun = program.command('follow').description('keep hosts and VMs at the newest commit of a Git branch');
   const add = verbsOf(noun, terminal);

@@ -20,7 +20,6 @@ const HOST_FLAKE = [
   'flake with the configurations of the hosts (default: the flake of the last rollout, as it is now)',
 ] as const;
 
-/** Adds the noun. */
 export function addHosts(program: Command, terminal: Terminal): void {
   const host = program.command('host').description('inspect, change, drain and remove hosts');
   const add = verbsOf(host, terminal);

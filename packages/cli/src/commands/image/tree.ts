@@ -5,7 +5,6 @@ import { verbsOf } from '../../verbs/verb.ts';
 
 const IMAGE = ['<image>', 'name of the image'] as const;
 
-/** Adds the noun. */
 export function addImages(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('image').description('keep disk images and ISOs for VMs'), terminal);
   add({

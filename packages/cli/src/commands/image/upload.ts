@@ -18,7 +18,6 @@ import { discardImage, waitForImage } from '../../wait/image-wait.ts';
 const PROGRESS_MS = 200;
 const PIECE_BYTES = 1_048_576;
 
-/** An upload. */
 export interface Upload extends Omit<RouteBodyInput<'createImage'>, 'source'> {
   /** The name of the image, with its project. */
   readonly name: string;

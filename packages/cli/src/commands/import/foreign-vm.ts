@@ -12,7 +12,6 @@ export interface Part {
   readonly where: string;
 }
 
-/** A disk. */
 export interface ForeignDisk extends Part {
   /** A bus of n3x, or the manager's word for another one. */
   readonly bus: string;

@@ -5,7 +5,6 @@ import type { Terminal } from '../../terminal/terminal.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 import { SCOPE, WHOLE_CLUSTER } from '../user/tree.ts';
 
-/** Adds the noun. */
 export function addKeys(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('key').description('manage the API keys of programs and people'), terminal);
   add({

@@ -19,7 +19,6 @@ const LAST_ASK_MS = 1_000;
 /** How long, in ms, to try to give a place in the queue back before leaving. */
 const WITHDRAW_MS = 2_000;
 
-/** Flags of a claim. */
 export interface ClaimFlags {
   readonly slots?: string;
   readonly ttl: string;

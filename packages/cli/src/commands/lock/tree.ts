@@ -5,7 +5,6 @@ import { type AddVerb, verbsOf } from '../../verbs/verb.ts';
 
 const LOCK = ['<lock>', 'name of the lock'] as const;
 
-/** Adds the noun. */
 export function addLocks(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('lock').description('use locks and semaphores of the cluster'), terminal);
   claimFlags(

@@ -5,7 +5,6 @@ import type { Context } from '../../invocation/context.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 
-/** The flags. */
 export type ListEditFlags = Partial<Record<`${'add' | 'remove'}${'Dns' | 'Exclude'}`, readonly string[]>>;
 
 /** An address or a range in the spelling in which it is stored. */

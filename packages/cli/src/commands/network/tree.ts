@@ -9,7 +9,6 @@ const ALLOW = 'all rules, each as from=VMS,to=VMS,port=PORT, or any or none; see
 const APPLIED = { until: 'all hosts have applied it' };
 const NETWORK = ['<network>', 'name of the network'] as const;
 
-/** Adds the noun. */
 export function addNetworks(program: Command, terminal: Terminal): void {
   const noun = program.command('network').description('connect VMs, and give them addresses, names and rules');
   const add = verbsOf(noun, terminal);

@@ -5,7 +5,6 @@ import { repeated, verbsOf } from '../../verbs/verb.ts';
 
 const CHANNEL = ['<channel>', 'name of the channel'] as const;
 
-/** Adds the noun. */
 export function addNotify(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('notify').description('send warnings to a webhook, ntfy or mail'), terminal);
   add({

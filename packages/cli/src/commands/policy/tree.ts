@@ -6,7 +6,6 @@ import { verbsOf } from '../../verbs/verb.ts';
 const POLICY = ['<policy>', 'name of the policy'] as const;
 const FILE = ['<file>', 'statements in the Cedar language, or - for standard input'] as const;
 
-/** Adds the noun. */
 export function addPolicies(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('policy').description('refine the roles with Cedar policies'), terminal);
   for (const [name, description] of [

@@ -13,7 +13,6 @@ const SETTINGS = `Settings:
   strategy=                      how to choose hosts for its VMs: ${STRATEGIES.join(', ')}
   KEY-                           remove a setting`;
 
-/** Adds the noun. */
 export function addProjects(program: Command, terminal: Terminal): void {
   const project = program.command('project').description('group VMs into projects with quotas');
   const add = verbsOf(project, terminal);

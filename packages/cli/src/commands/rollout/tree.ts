@@ -8,7 +8,6 @@ const ROLLOUT = ['[rollout]', 'name of the rollout (default: the unfinished one)
 
 const OVER = { until: 'the rollout is over, or needs you' };
 
-/** Adds the noun. */
 export function addRollouts(program: Command, terminal: Terminal): void {
   const noun = program.command('rollout').description('take hosts to new NixOS configurations, a few at a time');
   const add = verbsOf(noun, terminal);

@@ -3,7 +3,6 @@ import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
-/** Adds the noun. */
 export function addWork(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('work').description('list all work that is under way'), terminal);
   add({

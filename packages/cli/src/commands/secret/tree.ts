@@ -25,7 +25,6 @@ function withValue(command: Command): void {
     );
 }
 
-/** Adds the noun. */
 export function addSecrets(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('secret').description('give passwords and keys to VMs and hosts'), terminal);
   withValue(

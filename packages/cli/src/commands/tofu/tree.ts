@@ -3,7 +3,6 @@ import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
-/** Adds the noun. */
 export function addTofu(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('tofu').description('manage the cluster with OpenTofu or Terraform'), terminal);
   add({

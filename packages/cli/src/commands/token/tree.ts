@@ -4,7 +4,6 @@ import { HOST_ROLES } from '../../sdk/requests/choices.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
-/** Adds the noun. */
 export function addTokens(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('token').description('manage the tokens that let hosts join'), terminal);
   add({

@@ -21,7 +21,6 @@ const VMS_OR_SETS = ['<vm...>', 'names of the VMs or sets'] as const;
 
 const READY = { until: 'the guests are ready with the change' };
 
-/** Adds the noun. */
 export function addVms(program: Command, terminal: Terminal): void {
   const vm = program.command('vm').description('create, run and log into virtual machines');
   const add = verbsOf(vm, terminal);

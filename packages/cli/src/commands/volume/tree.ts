@@ -4,7 +4,6 @@ import type { Terminal } from '../../terminal/terminal.ts';
 import { type AddVerb, verbsOf, YES } from '../../verbs/verb.ts';
 import { addSnapshots, VOLUME } from './snapshot-tree.ts';
 
-/** Adds the noun. */
 export function addVolumes(program: Command, terminal: Terminal): void {
   const volume = program.command('volume').description('manage the disks of VMs, their snapshots and replicas');
   const add = verbsOf(volume, terminal);

@@ -13,7 +13,6 @@ function withSimulation(command: Command): Command {
     .option('--check', 'exit with 12 unless every VM runs again and nothing gets stuck');
 }
 
-/** Adds the noun. */
 export function addWhatif(program: Command, terminal: Terminal): void {
   const noun = program.command('whatif').description('try a failure or a change on a copy of the cluster');
   const add = verbsOf(noun, terminal);

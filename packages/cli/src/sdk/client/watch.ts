@@ -9,7 +9,6 @@ import type { ApiClient } from './api-client.ts';
 import { pause } from './deadline.ts';
 import { cutOff } from './revocation.ts';
 
-/** One line of a watch. */
 export type WatchLine = RouteResult<'watch'>;
 /** Longest line that is read. */
 const LINE_LENGTH_MAX = 16 * 1024 * 1024;

@@ -15,7 +15,6 @@ export const FILE_SYSTEMS = ['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat', 'no
 export const MANAGERS = ['proxmox', 'libvirt', 'incus'] as const;
 /** Modes of a macvtap interface. */
 export const MACVTAP_MODES = ['bridge', 'private', 'vepa', 'passthru'] as const;
-/** Roles of a host. */
 export const HOST_ROLES = ['server', 'agent', 'auto'] as const;
 /** Roles of users and keys. */
 export const USER_ROLES = ['viewer', 'operator', 'deploy', 'member', 'owner', 'privileged', 'admin'] as const;

@@ -19,7 +19,6 @@ export interface PathBase {
   readonly withoutFiles?: true;
 }
 
-/** A flake and an attribute in it. */
 export interface FlakeAttribute {
   readonly ref: string;
   /** Undefined when none was written. */

@@ -14,7 +14,6 @@ import { textsOf, VM_FLAGS } from './vm-flags.ts';
 /** A list with the flag that replaces it. */
 export type EditableList = VmList & { readonly row: VmFlag };
 
-/** All lists. */
 export const EDITABLE_LISTS: readonly EditableList[] = VM_LISTS.map((list) => {
   const row = VM_FLAGS.find(({ long }) => long === `--${list.flag}`);
   assert(row !== undefined, 'each list has a flag');

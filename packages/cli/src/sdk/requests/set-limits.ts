@@ -3,7 +3,6 @@
 import type { OnFailure } from '@n3x/core/model/vm-set';
 import { parseWholeNumber } from './number.ts';
 
-/** Flags of sets. */
 export interface SetFlags {
   readonly maxUnavailable?: string;
   readonly onFailure?: string;

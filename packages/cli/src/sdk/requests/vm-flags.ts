@@ -350,7 +350,6 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
   ],
 };
 
-/** All flags. */
 export const VM_FLAGS = Object.values(VM_FLAG_GROUPS).flat();
 
 /** The texts that a flag was given. A flag without a value gives `true`, and its negation `false`. */

@@ -19,7 +19,6 @@ function settingsOf(name: string, spec: NetworkSpec): Settings {
   return { name, closed, spec: { ...spec, link, rules: closed ? undefined : spec.rules } };
 }
 
-/** A network. */
 export const NETWORK: Resource<Settings> = {
   kind: 'network',
   schema,

@@ -72,7 +72,6 @@ async function write(task: Task, settings: Settings, isNew: boolean): Promise<Wr
   return { finish: async () => isDelivered || deliver() };
 }
 
-/** A secret. */
 export const SECRET: Resource<Settings> = {
   kind: 'secret',
   schema,

@@ -46,7 +46,7 @@ function dueFor(
   const isYoung = ({ createdAtMs }: BackupJob) => !inForce(state, 8) || Math.abs(wallMs - createdAtMs) < PATIENCE_MS;
   if (schedules.length === 0 || backups.some(isYoung)) return undefined;
   // Each job holds a snapshot, so none is asked for that would only wait for a place.
-  const taken = backups.filter((job) => job.starts > 0 || !isLarge(state.vm(job.vm ?? ''), job)).length;
+  const taken = backups.filter((job) => job.starts > 0 || !isLarge(state.vm(job.vm), job)).length;
   const waiting = [...state.waiting].flatMap((name) => state.vm(name) ?? []);
   const vms = [...state.vmsOnHost(hostId), ...waiting].filter(
     (vm) => dataHostId(vm) === hostId && (taken === 0 || taken + Number(isLarge(vm, { target })) < BACKUPS_MAX),

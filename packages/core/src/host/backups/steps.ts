@@ -72,14 +72,14 @@ function succeeded(message: string): End {
 }
 
 function targetOf({ state, job }: Begun, name = job.target): BackupTarget {
-  const target = state.table('backuptarget').get(name ?? '');
+  const target = state.table('backuptarget').get(name);
   assert(target !== undefined, 'a target stays while a job uses it');
   return target;
 }
 
 /** The VM that a job has created, unless a user has deleted it. */
 export function createdVm(state: ClusterState, { creates }: BackupJob): Vm | undefined {
-  const vm = state.vm(creates?.name ?? '');
+  const vm = state.vm(creates?.name);
   return vm?.uid === creates?.uid && vm?.deleting === false ? vm : undefined;
 }
 
@@ -96,7 +96,7 @@ function manifestOf({ state, job }: Begun, snapshot: Snapshot | undefined): Mani
 }
 
 function factsOf({ state, job: { schedule, index, snapshot } }: Begun): BackupFacts {
-  const since = state.table('backupschedule').get(schedule ?? '')?.createdIndex;
+  const since = state.table('backupschedule').get(schedule)?.createdIndex;
   // A job may have got its snapshot after later jobs.
   const order = snapshot === undefined ? index : snapshotIndex(snapshot);
   return {
@@ -118,7 +118,7 @@ function backupStep(begun: Begun, snapshot: Snapshot | undefined): Step {
   const made = results[0]?.made;
   if (made === undefined) {
     const good = state.vm(manifest.name)?.backups?.good.find(({ target }) => target === job.target);
-    const parent = good && { id: good.id, base: state.table('snapshot').get(good.base ?? '') };
+    const parent = good && { id: good.id, base: state.table('snapshot').get(good.base) };
     const save = { type: 'save', job: job.name, target: targetOf(begun), manifest, snapshot } as const;
     return {
       ...save,
@@ -297,7 +297,7 @@ function rewrittenText(copies: readonly Stored[], target: string): string {
 /** No prune of this cluster runs on either target meanwhile. Each snapshot is tried once. */
 function copyStep(begun: Begun): Step {
   const { state, job, results } = begun;
-  const schedule = state.table('backupschedule').get(job.schedule ?? '');
+  const schedule = state.table('backupschedule').get(job.schedule);
   assert(schedule !== undefined, 'a copy ends with its schedule');
   const copy = { type: 'copy', job: job.name, target: targetOf(begun), source: targetOf(begun, job.source) } as const;
   // Later backups are left to the next job, so that this one ends.

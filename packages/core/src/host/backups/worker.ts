@@ -213,7 +213,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
       task.waits = undefined;
       return undefined;
     }
-    const snapshot = state.table('snapshot').get(job.snapshot ?? '');
+    const snapshot = state.table('snapshot').get(job.snapshot);
     const needed = snapshot?.parts ?? (exchange ?? vm)?.volumes ?? [];
     const isUnderWay = task.results.length > 0 || snapshot?.failure !== undefined;
     if (job.target !== undefined && !isUnderWay && this.#hasFailedPool(state, needed)) return IN_FAILED_POOL;

@@ -82,7 +82,7 @@ function stepToSingle(state: ClusterState, resource: Resource): MirrorStep | und
   if (!found.isOpen || drbd.isPeerOpen !== true)
     return isMovingLive(resource) ? undefined : { work: { type: 'forbidSecond' } };
   // The other primary has a paused process, and its n3xd demotes it soon. After a takeover, it may have writes on their way.
-  const isPassing = isMovingLive(resource) || state.host(link.peer?.hostId ?? 0)?.reachable === true;
+  const isPassing = isMovingLive(resource) || state.host(link.peer?.hostId)?.reachable === true;
   return isPassing && isRecorded(resource, found) ? undefined : { work: { type: 'disconnect' } };
 }
 

@@ -86,7 +86,7 @@ function stepsOfFormerPeer(input: MirrorInput, { mirror, link: { peer } }: Mirro
   const { state, host, observed } = input;
   if (mirror.formerPeers?.includes(host.id) !== true) return [];
   const found = observed.get(mirror.name);
-  const isSpare = peer?.inSync === true || mirror.nextPeer === host.id || state.host(peer?.hostId ?? 0) === undefined;
+  const isSpare = peer?.inSync === true || mirror.nextPeer === host.id || state.host(peer?.hostId) === undefined;
   return [refusalOf(found), isSpare || found?.isOpen === true ? stepToRemoved(input, mirror) : {}];
 }
 

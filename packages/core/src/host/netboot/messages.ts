@@ -16,7 +16,6 @@ export const installerReportSchema = z.object({
     .object({ createdIndex: z.int(), step: z.enum(['writing', 'installed', 'failed']), message: z.string().max(1024) })
     .optional(),
 });
-/** The report of an installer. */
 export type InstallerReport = z.infer<typeof installerReportSchema>;
 
 const { name, createdIndex, layout, wipe, step } = installSchema.shape;

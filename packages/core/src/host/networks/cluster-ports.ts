@@ -16,7 +16,7 @@ function forwardOf({ spec }: Vm, claim: PortClaim): number | undefined {
 function targetsOf(state: ClusterState, hostId: number, vm: Vm, claim: PortClaim): ClusterPort['targets'] {
   const { source } = vm.spec;
   const at = forwardOf(vm, claim);
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   if (at === undefined || host === undefined || source.kind !== 'inline' || vm.status.pid === undefined) return [];
   // A firewall translates a packet only once, so it cannot take the way through its own forward.
   const [address, port] =

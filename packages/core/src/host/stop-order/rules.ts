@@ -28,7 +28,7 @@ export interface StopMoment {
 
 /** The host on which the VM has a process, as far as this host can tell. */
 function runsOn({ state, hostId, observed, isInformed }: StopMoment, vm: Vm): Host | undefined {
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   if (host?.id === hostId)
     return observed.some(({ managed, process }) => managed?.uid === vm.uid && process !== undefined) ? host : undefined;
   return isInformed && host?.reachable === true && host.guestsOff !== true && vm.status.pid !== undefined

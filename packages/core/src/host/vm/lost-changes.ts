@@ -46,7 +46,7 @@ export function heldForLostChanges(pass: Pass, vm: Vm, guest: ObservedVm | undef
 
 /** Whether the recorded host has a process of the VM. A pid from before the recovery says nothing. */
 function runsAsRecorded(state: ClusterState, { assignment, status, lostGeneration = 0 }: Vm): boolean {
-  const host = state.host(assignment?.hostId ?? 0);
+  const host = state.host(assignment?.hostId);
   if (host === undefined) return false;
   if (status.observedGeneration > lostGeneration) return status.pid !== undefined;
   // A member may have started it, and fallen silent before it heard of the other guest.

@@ -96,7 +96,7 @@ function isWaiting({ input: { state, hostId, nowMs, isAlone, startWaits } }: Mom
 
 /** Whether a VM is out of order, and nobody has asked for a restart that could change that. */
 function isFailing(state: ClusterState, vm: Vm): boolean {
-  const phase = effectivePhase(vm, state.host(vm.assignment?.hostId ?? 0));
+  const phase = effectivePhase(vm, state.host(vm.assignment?.hostId));
   return FAILING.has(phase) && vm.status.observedRestarts === vm.restarts;
 }
 

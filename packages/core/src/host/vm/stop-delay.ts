@@ -29,7 +29,7 @@ interface Waiting {
 /** Whether the guest may have clients, and another member can take them. */
 function hasClients({ state, observed }: Moment, name: string): boolean {
   const vm = state.vm(name);
-  const set = state.table('vmset').get(vm?.memberOf?.set ?? '');
+  const set = state.table('vmset').get(vm?.memberOf?.set);
   if (vm === undefined || set === undefined || !isBehindSet(vm)) return false;
   const found = observed.find((one) => one.name === name);
   if (found?.process === undefined || !found.ready || found.unhealthy === true) return false;

@@ -20,7 +20,6 @@ import { isBeforeRecovery } from '../lost-future.ts';
 import { isForgottenVolume, isOwnVm } from '../marks.ts';
 import { ownerOf } from '../vm/renamed.ts';
 
-/** The guests of a host. */
 export interface HostGuests {
   readonly state: ClusterState;
   readonly hostId: number;

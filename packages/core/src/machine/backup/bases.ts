@@ -14,7 +14,7 @@ import { backupsOf } from './record.ts';
 /** The ids of the snapshots that active jobs read, or compare with. */
 export function snapshotsInWork(state: ClusterState, jobs = activeJobs(state)): Set<string | undefined> {
   const ids = jobs.flatMap(({ snapshot, saved, target }) => {
-    const good = state.vm(saved?.name ?? '')?.backups?.good.find((one) => one.target === target);
+    const good = state.vm(saved?.name)?.backups?.good.find((one) => one.target === target);
     return inForce(state, 6) ? [snapshot, good?.base] : [snapshot];
   });
   return new Set(ids);

@@ -143,7 +143,7 @@ function refused(message: string): RestoreRefusal {
 /** Whether an address is held after its release, and will soon be free. */
 function isSoonFree(state: ClusterState, address: string, nowMs: number): boolean {
   const released = state.addresses.released(address);
-  const network = state.table('network').get(released?.network ?? '');
+  const network = state.table('network').get(released?.network);
   if (released === undefined || network === undefined || released.sequence <= network.freed) return false;
   const heldMs = Math.max(0, nowMs - released.releasedAtMs);
   return network.spec.holdSeconds * 1000 - heldMs <= DEFAULT_HOLD_SECONDS * 1000;

@@ -86,7 +86,7 @@ export function dueTest(state: ClusterState, schedule: BackupSchedule, nowMs: nu
   const due = testedVms(state, schedule).find((vm) => {
     if (goodIn(vm, settings.target)?.generation !== vm.generation) return false;
     // After the loss of a host, real restores need the room.
-    if (state.host(dataHostId(vm) ?? 0)?.reachable !== true) return false;
+    if (state.host(dataHostId(vm))?.reachable !== true) return false;
     return isCheckDue(scheduledOf(vm, name).test ?? {}, intervalMs(schedule, 'test'), nowMs);
   });
   if (due === undefined) return undefined;

@@ -79,7 +79,7 @@ export function noteFollowUp(tx: Transaction, job: BackupJob, result: Result): v
   for (const schedule of [...tx.state.table('backupschedule').all()]) {
     const { followUps = [] } = schedule;
     const own = followUps.find(({ type, target }) => type === job.type && target === job.target);
-    const vm = tx.state.vm(job.vm ?? '');
+    const vm = tx.state.vm(job.vm);
     if (own === undefined || !counts(job, result, schedule, vm)) continue;
     if (own.type !== 'test')
       tx.put({

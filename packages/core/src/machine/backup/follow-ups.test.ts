@@ -122,7 +122,7 @@ t.test('a test waits for a backup of the VM as it is, and its own VM gets none',
   lab.backUp();
   t.equal(lab.after(), 'test vault');
   const { hostId = 0, creates } = activeJobs(lab.state)[0] ?? {};
-  const copy = () => lab.state.vm(creates?.name ?? '') ?? lab.db;
+  const copy = () => lab.state.vm(creates?.name) ?? lab.db;
   for (const { uid } of copy().volumes ?? []) lab.apply({ type: 'volumeRestored', hostId, uid });
   const schedule = lab.state.table('backupschedule').get('nightly');
   t.same(

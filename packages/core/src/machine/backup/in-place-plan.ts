@@ -25,7 +25,7 @@ function againstStart(state: ClusterState, vm: Vm, host: Host): Misfit[] {
 /** The VMs that get their data on a host now, and have no host yet. */
 function comingTo(state: ClusterState, host: Host): Vm[] {
   return activeJobs(state)
-    .flatMap(({ hostId, replaces }) => (hostId === host.id && state.vm(replaces?.name ?? '')) || [])
+    .flatMap(({ hostId, replaces }) => (hostId === host.id && state.vm(replaces?.name)) || [])
     .filter(({ assignment }) => assignment === null);
 }
 

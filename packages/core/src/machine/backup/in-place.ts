@@ -87,7 +87,7 @@ export function inPlaceProblem(state: ClusterState, vm: Vm, saved: readonly Save
   if (vm.volumeTransfer !== undefined) return 'its data is being transferred: wait for that';
   const other = activeJobs(state).find(({ creates, replaces }) => (creates ?? replaces)?.uid === vm.uid);
   if (other !== undefined) return `job ${other.name} is restoring it: wait for that, or cancel it`;
-  const home = state.host(vm.assignment?.hostId ?? 0);
+  const home = state.host(vm.assignment?.hostId);
   if (home?.reachable === false)
     return `it may still run on ${home.name}: bring that host back, or run \`n3xctl host delete ${home.name}\` if it is gone`;
   const unsaved = vmVolumes(vm).find(
@@ -233,7 +233,7 @@ export function keptText(state: ClusterState, uids: readonly string[]): string {
   const volumes = uids.flatMap((uid) => state.table('volume').get(uid) ?? []);
   const lost = volumes.filter((one) => isLost(state, one)).map(({ uid }) => uid);
   const kept = uids.filter((uid) => !lost.includes(uid));
-  const vm = state.vm(volumes[0]?.formerVm ?? '');
+  const vm = state.vm(volumes[0]?.formerVm);
   // The disk or its host may come back, so the protection covers a lost volume too.
   const first = vm?.protected ? `between \`n3xctl vm unprotect ${vm.name}\` and \`vm protect\`, ` : '';
   const parts = [

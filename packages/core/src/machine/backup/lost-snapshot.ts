@@ -21,7 +21,7 @@ export function awaitedVm(state: ClusterState, job: BackupJob): Vm | undefined {
   const { type, saved, hostId, retries: { snapshots = 0 } = {} } = job;
   if (type !== 'backup' || job.snapshot === undefined || snapshots >= RENEWALS_MAX || !inForce(state, 8))
     return undefined;
-  const vm = state.vm(saved?.name ?? '');
+  const vm = state.vm(saved?.name);
   if (vm === undefined || vm.uid !== saved?.uid || vm.deleting) return undefined;
   const snapshot = state.table('snapshot').get(job.snapshot);
   const hasLeft = dataHostId(vm) !== hostId;
@@ -40,7 +40,7 @@ export function dueRenewal(state: ClusterState, job: BackupJob, nowMs: number): 
   if (isReachable ? job.state === 'running' : dataHostId(vm) === job.hostId) return undefined;
   if (isRenaming(vm) || isLeaving(vm) || isArriving(vm) || (streamOf(vm) ?? vm.volumeTransfer) !== undefined)
     return undefined;
-  const snapshot = state.table('snapshot').get(job.snapshot ?? '');
+  const snapshot = state.table('snapshot').get(job.snapshot);
   const delayMs = backoffDelay(job.retries?.snapshots ?? 0, RETRY_BACKOFF);
   return snapshot?.failure !== undefined && Math.abs(nowMs - snapshot.atMs) < delayMs ? undefined : vm;
 }

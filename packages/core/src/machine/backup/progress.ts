@@ -40,7 +40,7 @@ function ownJob(tx: Transaction, { hostId, job }: { hostId: number; job: string 
 /** The VM that a job saves or creates, unless it was deleted. */
 function vmOf(tx: Transaction, { saved, creates }: BackupJob): Vm | undefined {
   const named = saved ?? creates;
-  const vm = tx.state.vm(named?.name ?? '');
+  const vm = tx.state.vm(named?.name);
   return vm?.uid === named?.uid && vm?.deleting === false ? vm : undefined;
 }
 
@@ -52,7 +52,7 @@ function isAsSaved({ state }: Transaction, { saved, snapshot = '' }: BackupJob, 
 
 function endBackup(tx: Transaction, job: BackupJob, target: string, { ok, message, made }: Outcome): void {
   const found = vmOf(tx, job);
-  const schedule = tx.state.table('backupschedule').get(job.schedule ?? '');
+  const schedule = tx.state.table('backupschedule').get(job.schedule);
   if (ok && schedule !== undefined)
     noteScheduledBackup(tx, schedule, job, found ? scheduledOf(found, schedule.name).slotMs : 0);
   if (found === undefined) return;
@@ -105,7 +105,7 @@ function endRestore(tx: Transaction, job: BackupJob, name: string, { ok, message
 
 /** A backup no longer counts as the last good one of its VM. Returns the VM if it did. */
 function forgetGood(tx: Transaction, job: Pick<BackupJob, 'vm' | 'backup'>): Vm | undefined {
-  const owner = tx.state.vm(job.vm ?? '');
+  const owner = tx.state.vm(job.vm);
   if (owner?.backups?.good.some(({ id }) => id === job.backup) !== true) return undefined;
   return putBackups(tx, owner, { ...owner.backups, good: owner.backups.good.filter(({ id }) => id !== job.backup) });
 }
@@ -151,7 +151,7 @@ export function dropSnapshots(tx: Transaction): number {
 /** When a job finds no room or gets no snapshot, the bases of its VM may be what fills the pool. Returns whether there were any. */
 function dropBases(tx: Transaction, job: BackupJob, { isPoolFull }: Outcome): boolean {
   const vm = vmOf(tx, job);
-  const hasFailed = tx.state.table('snapshot').get(job.snapshot ?? '')?.failure !== undefined;
+  const hasFailed = tx.state.table('snapshot').get(job.snapshot)?.failure !== undefined;
   const idle =
     vm !== undefined && (hasFailed || isPoolFull) && inForce(tx.state, 6) ? idleBases(tx.state, vm, job) : [];
   // An ended view takes no room.

@@ -14,7 +14,7 @@ export function hasPrune(state: ClusterState, target: string): boolean {
 
 /** Marks a target. `hostId` should prune it, because that host has reached it before. */
 export function markUntidy(tx: Transaction, name: string | undefined, hostId?: number): void {
-  const target = tx.state.table('backuptarget').get(name ?? '');
+  const target = tx.state.table('backuptarget').get(name);
   if (target !== undefined) tx.put({ ...target, untidy: hostId === undefined ? {} : { hostId } });
 }
 
@@ -28,7 +28,7 @@ export function addPrune(tx: Transaction, target: string | undefined, hostId: nu
 
 /** A prune that starts. If its target is untidy, it takes over that mark. */
 export function takeMark(tx: Transaction, job: BackupJob): BackupJob {
-  const found = tx.state.table('backuptarget').get(job.target ?? '');
+  const found = tx.state.table('backuptarget').get(job.target);
   if (found?.untidy === undefined) return job;
   const { untidy: _, ...target } = found;
   tx.put(target);

@@ -17,7 +17,7 @@ export function applyBackupRenew(tx: Transaction, command: BackupCommand<'backup
   const vm = job !== undefined && isActive(job) ? dueRenewal(tx.state, job, tx.atMs) : undefined;
   if (job === undefined || vm === undefined) return unchanged();
   const retries = retriesOf(job);
-  const { quiesce } = tx.state.table('snapshot').get(job.snapshot ?? '') ?? {};
+  const { quiesce } = tx.state.table('snapshot').get(job.snapshot) ?? {};
   const taken = capture(tx, vm, job, quiesce);
   if ('ok' in taken) {
     const message = `its snapshot is gone, and it gets no other: ${taken.ok ? '' : taken.error.message}`;

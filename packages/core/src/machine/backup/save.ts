@@ -52,7 +52,7 @@ export function capture(
     const message = `the last ${twin.type} of VM ${name} has not ended: wait for it, or run \`n3xctl backup cancel ${twin.name}\``;
     return no(ERROR_CODES.conflict, message, { name, job: twin.name });
   }
-  const host = tx.state.host(dataHostId(vm) ?? 0);
+  const host = tx.state.host(dataHostId(vm));
   const refusal = queueRefusal(tx.state, name, host);
   if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
   // Earlier versions must be able to read the backup, and know no roles.

@@ -27,7 +27,7 @@ export function savesState(state: ClusterState, { target = '', schedule, vm = ''
 
 /** Records how a job has stored the state. Several hosts do that at a time, so the newest state counts. */
 export function noteSavedState(tx: Transaction, job: BackupJob, { state }: BackupCommand<'backupEnd'>): void {
-  const target = tx.state.table('backuptarget').get(job.target ?? '');
+  const target = tx.state.table('backuptarget').get(job.target);
   if (target === undefined || state === undefined || state.index > tx.index) return;
   if (state.index >= (target.state?.index ?? 0)) tx.put({ ...target, state: { ...state, atMs: tx.atMs } });
 }

@@ -11,7 +11,7 @@ function readsAll({ type, backup }: BackupJob): boolean {
 
 /** Ends what a target remembers of a check. Returns that. */
 export function forgetSlices(tx: Transaction, name: string | undefined) {
-  const found = tx.state.table('backuptarget').get(name ?? '');
+  const found = tx.state.table('backuptarget').get(name);
   if (found?.checked === undefined) return undefined;
   const { checked, ...target } = found;
   tx.put(target);
@@ -27,7 +27,7 @@ export function takeSlices(tx: Transaction, job: BackupJob): BackupJob {
 
 /** A job has failed, or was cancelled. The age of its slices counts from its request. */
 export function leaveSlices(tx: Transaction, job: BackupJob): void {
-  const target = tx.state.table('backuptarget').get(job.target ?? '');
+  const target = tx.state.table('backuptarget').get(job.target);
   if (target !== undefined && readsAll(job) && job.slices !== undefined)
     tx.put({ ...target, checked: { ...job.slices, atMs: job.createdAtMs } });
 }

@@ -18,7 +18,7 @@ function unreadableAfter(before: Unreadable, { type, backup }: BackupJob, end: E
 
 /** Records the end that a host reports for a job. */
 export function noteTargetProblems(tx: Transaction, job: BackupJob, end: End): void {
-  const found = tx.state.table('backuptarget').get(job.target ?? '');
+  const found = tx.state.table('backuptarget').get(job.target);
   if (found === undefined || !inForce(tx.state, 6)) return;
   const { unreadable: wasUnreadable, pruneFailure: hadFailed, ...target } = found;
   // The prune of a second target begins with a check.

@@ -74,7 +74,7 @@ function takesPlace(state: ClusterState, job: BackupJob, others: readonly Backup
       one.type === job.type &&
       (job.type === 'restore' || one.target === job.target),
   );
-  const backups = BACKUPS_MAX - Number(job.type === 'backup' && isLarge(state.vm(job.vm ?? ''), job));
+  const backups = BACKUPS_MAX - Number(job.type === 'backup' && isLarge(state.vm(job.vm), job));
   const places = job.type === 'restore' ? RESTORES_MAX : job.type === 'backup' ? backups : 1;
   return alike.length >= places ? alike[0] : undefined;
 }

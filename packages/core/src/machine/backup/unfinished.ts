@@ -34,7 +34,7 @@ export function keepUnfinished(tx: Transaction, { target: name = '', saved, host
 
 /** Gives up the unfinished backup of one VM, or those of all VMs. Returns whether there was any. */
 export function dropUnfinished(tx: Transaction, name: string | undefined, vmUid?: string): boolean {
-  const target = tx.state.table('backuptarget').get(name ?? '');
+  const target = tx.state.table('backuptarget').get(name);
   const kept = target?.unfinished?.filter(({ uid }) => uid !== (vmUid ?? uid));
   if (target === undefined || kept === undefined || kept.length === target.unfinished?.length) return false;
   putUnfinished(tx, target, kept);

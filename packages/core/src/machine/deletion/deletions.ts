@@ -125,7 +125,7 @@ function ofReplacing(state: ClusterState, name: string | undefined, why: string)
 
 /** Sets delete the members that stay with a removed host. */
 function ofRemoval(state: ClusterState, name: string): Deletion[] {
-  return [...state.vmsOnHost(state.hostByName(name)?.id ?? 0)]
+  return [...state.vmsOnHost(state.hostByName(name)?.id)]
     .filter((vm) => vm.memberOf !== undefined && !vm.protected && !isFenced(vm.spec) && hasNoOtherCopy(state, vm))
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .flatMap((vm) => ofVm(state, vm, 'unkept', 'Its set deletes it when the host is removed'));
@@ -133,7 +133,7 @@ function ofRemoval(state: ClusterState, name: string): Deletion[] {
 
 function ofCancel(state: ClusterState, name: string): Deletion[] {
   const job = state.table('backup').get(name);
-  const vm = state.vm(job?.creates?.name ?? '');
+  const vm = state.vm(job?.creates?.name);
   if (job === undefined || !isActive(job) || vm?.uid !== job.creates?.uid) return [];
   return ofVm(state, vm, 'all', 'Cancelling the job deletes its VM');
 }

@@ -73,7 +73,7 @@ t.test('the life of a protected VM goes on', async (t) => {
   t.match(lab.apply(PROTECT), { changed: false });
   const [oldest] = lab.all('schedule');
   for (const _ of [1, 2]) lab.settle(60);
-  t.same([lab.all('schedule').length, lab.state.table('snapshot').get(oldest?.id ?? '')], [2, undefined]);
+  t.same([lab.all('schedule').length, lab.state.table('snapshot').get(oldest?.id)], [2, undefined]);
   lab.run({ type: 'volumeSet', uid: lab.uid(), changes: { retention: { last: 3 }, replicateSeconds: 60 } });
   lab.run({ type: 'volumeGrow', uid: lab.uid(), sizeMib: 110 });
   lab.run({ type: 'volumeRestore', uid: lab.uid(), snapshot, as: 'copy' });

@@ -53,7 +53,7 @@ function ofVolume(state: ClusterState, keeper: string, volume: VmVolume | Stored
 
 /** Whether the set of a VM is going to delete it. */
 export function isUnwanted(state: ClusterState, { memberOf }: Vm): boolean {
-  const set = state.table('vmset').get(memberOf?.set ?? '');
+  const set = state.table('vmset').get(memberOf?.set);
   return memberOf !== undefined && set !== undefined && (set.deleting || memberOf.ordinal >= set.replicas);
 }
 
@@ -86,7 +86,7 @@ function ofSet(state: ClusterState, uid: string): Verdict | undefined {
 }
 
 function ofNewJob(state: ClusterState, job: BackupJob): Verdict | undefined {
-  const vm = job.type === 'delete' ? state.vm(job.vm ?? '') : undefined;
+  const vm = job.type === 'delete' ? state.vm(job.vm) : undefined;
   return vm?.protected === true ? refusal(vm.name, 'delete one of its backups') : undefined;
 }
 

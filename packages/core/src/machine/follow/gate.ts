@@ -27,7 +27,7 @@ function whyStuck(state: ClusterState, { assignment, status, revision, generatio
 
 function ofVm(state: ClusterState, vm: Vm, index: number): Holding | undefined {
   const { name, revision, generation } = vm;
-  const status = effectiveStatus(vm, state.host(vm.assignment?.hostId ?? 0));
+  const status = effectiveStatus(vm, state.host(vm.assignment?.hostId));
   const failed = (why: string): Holding => ({ hasFailed: true, message: `VM ${name} ${why}` });
   if (revision?.restores !== undefined && revision.index > index)
     return failed(`has rolled back: ${vm.revisions?.at(-1)?.message ?? 'a user has asked for that'}`);

@@ -2,7 +2,6 @@
 import { Owners } from '../owners.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** Checks all hosts. */
 export function checkHosts(state: ClusterState, found: string[]): void {
   const { cluster } = state;
   if (cluster === undefined) return;

@@ -48,7 +48,7 @@ type Data = Pick<VmDisk, 'host'> & Pick<Image, 'origin'>;
 
 function presentData({ state, index }: Transaction, vm: Vm, volume: VmVolume): Data | string {
   const problem = snapshotProblem(state, { vm, volumes: [volume], purpose: 'image' });
-  const host = state.host(volume.place?.hostId ?? 0);
+  const host = state.host(volume.place?.hostId);
   if (problem !== undefined || host === undefined) return problem ?? `volume ${volume.name} is on no host`;
   return { host, origin: { snapshot: snapshotId(index), uid: volume.uid } };
 }

@@ -92,7 +92,7 @@ export function applyImageCreate(tx: Transaction, command: ImageCommand<'imageCr
   if (request.source.type === 'vm') return addFromVm(tx, command, request.source);
   const copies: ImageCopy[] = [];
   if (on !== undefined || request.source.type === 'upload') {
-    const host = state.host(on ?? 0);
+    const host = state.host(on);
     if (host === undefined) return notFound('host', String(on), 'it is no member');
     const copy = firstCopy(tx, command, host);
     if ('ok' in copy) return copy;

@@ -8,7 +8,6 @@ import { findProject } from '../project/find.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** Checks all images. */
 export function checkImages(state: ClusterState, found: string[]): void {
   const ids = new Owners('image id', found);
   const images = [...state.table('image').all()];

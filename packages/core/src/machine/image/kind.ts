@@ -5,7 +5,6 @@ import { applyAssign, applyFailed, applyHeld, applyLacking, applyMade, applyUnas
 import { applyImageCreate, applyImageDelete } from './image.ts';
 import { checkImageStep, checkImages } from './invariants.ts';
 
-/** Images. */
 export const IMAGE = kind({
   commands: IMAGE_COMMANDS,
   rules: {

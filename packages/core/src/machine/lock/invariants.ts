@@ -39,7 +39,6 @@ export function checkLockStep(_state: ClusterState, changes: readonly ObjectChan
   for (const { object, index } of changes) if (object?.kind === 'lock') checkLock(object, index, found);
 }
 
-/** Checks all locks. */
 export function checkLocks(state: ClusterState, found: string[]): void {
   let before = '';
   let count = 0;

@@ -4,7 +4,6 @@ import { LOCK_COMMANDS } from './commands.ts';
 import { checkLockStep, checkLocks } from './invariants.ts';
 import { applyLockAcquire, applyLockBreak, applyLockExpire, applyLockRelease, applyLockRenew } from './lock.ts';
 
-/** Locks. */
 export const LOCK = kind({
   commands: LOCK_COMMANDS,
   rules: {

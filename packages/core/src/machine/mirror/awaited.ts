@@ -26,7 +26,7 @@ export function awaitsContent({ created, origin }: Pick<VmVolume, 'created' | 'o
 /** Whether a volume has a mirror, or gets one before its first content. */
 export function isForMirror(state: ClusterState, { mirror, created, origin, place, pool }: VmVolume): boolean {
   if (mirror !== undefined) return true;
-  if (poolEngine(state.host(place?.hostId ?? 0), pool) === undefined) return false;
+  if (poolEngine(state.host(place?.hostId), pool) === undefined) return false;
   return !created || (origin !== undefined && inForce(state, 7));
 }
 
@@ -38,7 +38,7 @@ export function withoutVolumes(vm: Vm, replaced: readonly { readonly name: strin
 /** The VM that a restore in place fills a volume for, with the volumes that it will have. */
 export function futureVm(state: ClusterState, uid: string): Vm | undefined {
   const replaces = jobFilling(state, uid)?.replaces;
-  const vm = state.vm(replaces?.name ?? '');
+  const vm = state.vm(replaces?.name);
   if (replaces === undefined || vm === undefined) return undefined;
   const coming = replaces.volumes.flatMap((one) => state.table('volume').get(one.uid) ?? []);
   return { ...vm, volumes: [...vmVolumes(withoutVolumes(vm, replaces.volumes)), ...coming] };

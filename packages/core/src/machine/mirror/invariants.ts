@@ -24,7 +24,6 @@ function checkLink(state: ClusterState, volume: VmVolume | StoredVolume, found: 
   if (volume.former !== undefined) wrong('is mirrored but was copied');
 }
 
-/** Checks all mirrors. */
 export function checkMirrors(state: ClusterState, found: string[]): void {
   for (const vm of state.vms()) for (const volume of vmVolumes(vm)) checkLink(state, volume, found);
   for (const volume of state.table('volume').all()) checkLink(state, volume, found);

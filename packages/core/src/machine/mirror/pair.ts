@@ -47,14 +47,14 @@ function freeMib(state: ClusterState, host: Host, pool: string): number {
 
 /** The host that a user wants as the next peer of a volume. */
 export function nextPeerOf(state: ClusterState, { mirror }: Pick<Volume, 'mirror'>): Host | undefined {
-  return state.host(state.table('mirror').get(mirror?.name ?? '')?.nextPeer ?? 0);
+  return state.host(state.table('mirror').get(mirror?.name)?.nextPeer);
 }
 
 /** The peer of the VM's other volumes. A VM can fail over only to a host that has all of them. */
 function commonPeer(state: ClusterState, vm: Vm | undefined): Host | undefined {
   const volumes = vmVolumes(vm ?? {});
   const next = volumes.flatMap((volume) => nextPeerOf(state, volume) ?? []);
-  return next[0] ?? volumes.flatMap(({ mirror }) => state.host(mirror?.peer?.hostId ?? 0) ?? [])[0];
+  return next[0] ?? volumes.flatMap(({ mirror }) => state.host(mirror?.peer?.hostId) ?? [])[0];
 }
 
 /** The hosts that can be the peer of a volume. The best one could run its VM, is in another zone, and has the most room. */
@@ -149,7 +149,7 @@ export function applyMirrorPair(tx: Transaction, command: MirrorCommand<'mirrorP
   const owner = state.host(command.hostId);
   if (found === undefined || owner === undefined || !needsPairing(state, found.volume, owner)) return unchanged();
   const { uid, pool, sizeMib } = found.volume;
-  const before = state.table('mirror').get(found.volume.mirror?.name ?? '');
+  const before = state.table('mirror').get(found.volume.mirror?.name);
   const name = before?.name ?? mirrorName(cluster.id, tx.index);
   const engine = before?.engine ?? poolEngine(owner, pool) ?? 'drbd';
   const fields = { kind: 'mirror', name, engine, volume: uid, pool, sizeMib, revision: tx.index } as const;

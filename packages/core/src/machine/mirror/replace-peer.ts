@@ -59,7 +59,7 @@ export function applyVolumeReplacePeer(tx: Transaction, { uid, host }: MirrorCom
     mirror?.peer === undefined ? [] : (mirrored(state, mirror.name) ?? []),
   );
   const problem = all.map((one) => problemOf(state, one)).find(Boolean);
-  const owner = state.host(volume.place?.hostId ?? 0);
+  const owner = state.host(volume.place?.hostId);
   if (problem !== undefined || owner === undefined) return refuse(problem ?? 'it has no host');
   if (named?.id === owner.id) return refuse(`${owner.name} has its first image: name another host`);
   const lacking = all.filter(({ link }) => link.peer?.hostId !== named?.id);

@@ -17,7 +17,7 @@ import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
  */
 export function takeOver<V extends VmVolume | StoredVolume>(tx: Transaction, volume: V, host: Host): V {
   const { place, mirror: link } = volume;
-  const mirror = tx.state.table('mirror').get(link?.name ?? '');
+  const mirror = tx.state.table('mirror').get(link?.name);
   assert(place !== undefined && link !== undefined && mirror !== undefined, `${volume.uid} has a mirror`);
   const isShared = link.engine === 'rbd';
   tx.put({ ...mirror, revision: tx.index, ...(isShared ? { members: [{ hostId: host.id, epoch: 0 }] } : {}) });
@@ -30,13 +30,13 @@ export function takeOver<V extends VmVolume | StoredVolume>(tx: Transaction, vol
 
 /** Whether the receiver of the live migration with this index has opened the mirror of a volume, and the log knows that. */
 export function isOpenToReceiver(state: ClusterState, { mirror }: VmVolume, move: number): boolean {
-  return state.table('mirror').get(mirror?.name ?? '')?.incoming?.epoch === move;
+  return state.table('mirror').get(mirror?.name)?.incoming?.epoch === move;
 }
 
 /** Like {@link takeOver}, in the entry that hands a running guest over. The receiver's opening may write from now on. */
 export function handOver(tx: Transaction, volume: VmVolume, host: Host): VmVolume {
   const taken = takeOver(tx, volume, host);
-  const stored = tx.state.table('mirror').get(volume.mirror?.name ?? '');
+  const stored = tx.state.table('mirror').get(volume.mirror?.name);
   assert(stored?.incoming !== undefined, `${host.name} has opened ${volume.uid}`);
   const { incoming, ...mirror } = stored;
   const { epoch } = incoming;

@@ -26,7 +26,7 @@ export function applyVmMigrateCancel(
   }
   const move = moveOf(vm);
   if (move === undefined) return unchanged();
-  const source = tx.state.host(vm.assignment?.hostId ?? 0);
+  const source = tx.state.host(vm.assignment?.hostId);
   const isEmptied = move.cause === 'drain' || move.cause === 'evacuate';
   if (isEmptied && source !== undefined && isDraining(source.drain)) {
     const what = source.drain.mode === 'drain' ? 'drained' : 'evacuated';

@@ -86,7 +86,7 @@ export function withMove(
 /** Cancels the move of a VM. It stays with its old host, and the target removes what it has built. */
 export function giveUp(tx: Transaction, vm: Vm, reason: string): void {
   tx.put(withoutMove(vm));
-  const host = tx.state.host(vm.assignment?.hostId ?? 0)?.name ?? 'its host';
+  const host = tx.state.host(vm.assignment?.hostId)?.name ?? 'its host';
   tx.event({ kind: 'vm', name: vm.name }, 'MoveCancelled', `stays on ${host}: ${reason}`, 'warning');
 }
 

@@ -43,7 +43,7 @@ export function unstartedFrom(state: ClusterState, hostId: number): Vm[] {
 
 /** Where and why such a VM does not start, as text to follow its name; undefined while it is on its way. */
 export function startProblem(state: ClusterState, vm: Vm): string | undefined {
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   const { phase, reason, message } = effectiveStatus(vm, host);
   if (host === undefined) return `has no host: ${message}`;
   if (phase !== 'lost' && (phase !== 'failed' || vm.moving !== undefined)) return undefined;
@@ -55,7 +55,7 @@ export function failingHosts(state: ClusterState, vm: Vm, cause: MoveCause): Rea
   const hosts = new Map<number, string>();
   if (!sparesSets(cause) || vm.power !== 'running') return hosts;
   for (const { name, assignment, status } of unstartedVms(state)) {
-    const host = state.host(assignment?.hostId ?? 0);
+    const host = state.host(assignment?.hostId);
     if (host === undefined || status.phase !== 'failed' || hosts.has(host.id)) continue;
     hosts.set(host.id, `${host.name} gets no running VM while ${name}, which was moved there, does not start`);
   }

@@ -58,7 +58,7 @@ export function failLive(tx: Transaction, vm: Vm, { index, targetId = 0 }: Move,
 /** The target has `runner`, and is ready. If the VM has changed meanwhile, the move goes on as a cold one, or ends. */
 export function beginStream(tx: Transaction, vm: Vm, move: Move, runner: string | undefined): Verdict {
   if (streamWaits(tx.state, vm)) return unchanged();
-  const target = tx.state.host(move.targetId ?? 0);
+  const target = tx.state.host(move.targetId);
   const differs =
     runner === vm.status.bootedRunner ? undefined : `${target?.name} could not get the build that it runs`;
   const why = liveObstacle(tx.state, vm, target) ?? differs;
@@ -152,7 +152,7 @@ export function settleStreams(tx: Transaction): void {
     const move = streamOf(vm);
     if (move === undefined) continue;
     const isSame = vm.generation === before.generation && vm.restarts === before.restarts && !vm.deleting;
-    const target = inForce(tx.state, 7) ? tx.state.host(move.targetId ?? 0) : undefined;
+    const target = inForce(tx.state, 7) ? tx.state.host(move.targetId) : undefined;
     const why = isSame ? target && mirrorObstacle(vm, target) : 'it was stopped, restarted or changed meanwhile';
     if (why !== undefined) failLive(tx, vm, move, why);
   }

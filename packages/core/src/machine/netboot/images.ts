@@ -17,7 +17,6 @@ export function isBootServer({ facts, settings, membership }: Host): boolean {
   return isMember && settings.role !== 'agent' && facts?.features.includes(NETBOOT) === true;
 }
 
-/** All boot servers. */
 export function bootServers(state: ClusterState): Host[] {
   return [...state.hosts()].filter(isBootServer);
 }

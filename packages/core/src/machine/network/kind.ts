@@ -10,7 +10,6 @@ import { applyNetworkCreate, applyNetworkDelete, applyNetworkHoldEnd, applyNetwo
 import { applyLinkProfileCreate, applyLinkProfileDelete } from './profiles.ts';
 import { applyVmShape } from './shape.ts';
 
-/** Networks. */
 export const NETWORK = kind({
   commands: NETWORK_COMMANDS,
   rules: {

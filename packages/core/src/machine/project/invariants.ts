@@ -115,7 +115,7 @@ function checkProject(state: ClusterState, name: string, found: string[], change
 /** The size of the lost volumes that an entry begins to restore. They take no room, so a project may get them back. */
 function returningMib(state: ClusterState, changes: readonly ObjectChange[]): number {
   const volumes = changes.flatMap(({ object, before }) =>
-    !before && object?.kind === 'backup' ? (state.vm(object.replaces?.name ?? '')?.volumes ?? []) : [],
+    !before && object?.kind === 'backup' ? (state.vm(object.replaces?.name)?.volumes ?? []) : [],
   );
   return total(
     volumes.map(({ missing, place, sizeMib }) => (missing || (place && !state.host(place.hostId)) ? sizeMib : 0)),
@@ -143,11 +143,10 @@ function adds(state: ClusterState, name: string, resource: QuotaResource, change
   const isFailover = changes.some(
     ({ object, before }) => !before && object?.kind === 'volume' && object.replaced?.by === 'failover',
   );
-  const isChosen = old.some((one) => one.kind === 'vm' && state.host(one.assignment?.hostId ?? 0)?.reachable === true);
+  const isChosen = old.some((one) => one.kind === 'vm' && state.host(one.assignment?.hostId)?.reachable === true);
   return !isFailover || (isChosen && before.diskMib > maximum);
 }
 
-/** Checks all projects. */
 export function checkProjects(state: ClusterState, found: string[]): void {
   const names = new Set<string>();
   let before = '';

@@ -5,7 +5,6 @@ import { checkRolloutStep, checkRollouts } from './invariants.ts';
 import { applyRolloutControl, applyRolloutReport } from './progress.ts';
 import { applyRolloutCreate, applyRolloutSet } from './rollout.ts';
 
-/** Rollouts. */
 export const ROLLOUT = kind({
   commands: ROLLOUT_COMMANDS,
   rules: {

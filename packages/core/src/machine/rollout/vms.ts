@@ -46,7 +46,7 @@ export function awaitedVms(state: ClusterState, rollout: Rollout, hosts: readonl
 /** VMs with their hosts, as the subject of a sentence: `VM web on n2 is`. */
 export function vmsAre(state: ClusterState, vms: readonly Vm[]): string {
   const names = vms.map(({ name, assignment }) => {
-    const host = state.host(assignment?.hostId ?? 0);
+    const host = state.host(assignment?.hostId);
     return host === undefined ? `${name} without a host` : `${name} on ${host.name}`;
   });
   return vms.length === 1 ? `VM ${listed(names)} is` : `VMs ${listed(names)} are`;

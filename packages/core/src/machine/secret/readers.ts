@@ -42,10 +42,7 @@ export function isRecoverable(state: ClusterState, { wraps }: Secret): boolean {
 function entitled(state: ClusterState, secret: Readable, uses: SecretUses): Host[] {
   if (secret.hosts === 'all') return [...state.hosts()];
   const ofVms = new Set((uses.get(secret.name) ?? []).flatMap((vm) => [vm.assignment?.hostId, moveTargetId(vm)]));
-  const others = [
-    ...[...ofVms].map((id) => state.host(id ?? 0)),
-    ...secret.hosts.map((name) => state.hostByName(name)),
-  ];
+  const others = [...[...ofVms].map((id) => state.host(id)), ...secret.hosts.map((name) => state.hostByName(name))];
   return [...new Set([...allButAgents(state), ...others])]
     .filter((host) => host !== undefined)
     .sort((a, b) => a.id - b.id);

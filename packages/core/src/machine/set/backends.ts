@@ -14,7 +14,7 @@ export function isBehindSet({ memberOf, spec, allocation }: Vm): boolean {
 
 /** Whether a guest is ready, and nothing is planned that would interrupt it. */
 export function isSteady(state: ClusterState, vm: Vm): boolean {
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   return isServing(state, vm) && vm.moving === undefined && host?.shutdownIndex === undefined;
 }
 
@@ -26,6 +26,6 @@ export function backends(state: ClusterState, members: readonly Vm[]): readonly 
   const ready = members.filter(({ assignment, status }) => assignment !== null && status.phase === 'running');
   const steady = ready.filter((vm) => isSteady(state, vm));
   if (steady.length > 0) return steady;
-  const heard = ready.filter((vm) => effectivePhase(vm, state.host(vm.assignment?.hostId ?? 0)) === 'running');
+  const heard = ready.filter((vm) => effectivePhase(vm, state.host(vm.assignment?.hostId)) === 'running');
   return heard.length > 0 ? heard : ready;
 }

@@ -43,7 +43,6 @@ export interface Place {
   readonly asWanted: boolean;
 }
 
-/** The progress of a set. */
 export interface SetProgress {
   /** The wanted places, sorted by number. */
   readonly places: readonly Place[];

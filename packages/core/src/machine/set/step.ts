@@ -89,7 +89,7 @@ export function isBeyondRescue(state: ClusterState, vm: Vm): boolean {
 
 /** Whether only the host of a VM has its data. */
 export function hasNoOtherCopy(state: ClusterState, vm: Vm): boolean {
-  const found = state.hostByName(vm.foundVolumes?.host ?? '');
+  const found = state.hostByName(vm.foundVolumes?.host);
   if (found !== undefined && found.id !== vm.assignment?.hostId) return false;
   return !isMirroredElsewhere(vm) && newestReplica(state, vm) === undefined;
 }

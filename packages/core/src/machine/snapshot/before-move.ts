@@ -15,7 +15,7 @@ import { snapshotProblem } from './request.ts';
  */
 export function moveSnapshotStep(state: ClusterState, vm: Vm): 'due' | 'sending' | 'over' {
   const move = moveOf(vm);
-  const target = state.host(move?.targetId ?? 0);
+  const target = state.host(move?.targetId);
   if (move?.step !== 'prepare' || move.live !== undefined || target === undefined || !inForce(state, 5)) return 'over';
   const volumes = volumesToCopy(vm, target.id);
   const [first] = volumes;

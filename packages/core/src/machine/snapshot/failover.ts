@@ -77,7 +77,7 @@ function mayRunProblem(state: ClusterState, vm: Vm): string | undefined {
  * VM from a working host, and each one leaves volumes behind.
  */
 function quotaProblem(state: ClusterState, { name, assignment }: Vm): string | undefined {
-  if (state.host(assignment?.hostId ?? 0)?.reachable !== true) return undefined;
+  if (state.host(assignment?.hostId)?.reachable !== true) return undefined;
   return beyondDiskText(state, projectOf(name));
 }
 
@@ -109,7 +109,7 @@ export function chooseFailover(
     return refuse(`its newest replica is on ${holders}, which is unreachable too: bring one of these hosts back`);
   }
   const loss = lossMs(vm, replica.snapshot, wallMs);
-  const from = state.host(dataHostId(vm) ?? 0);
+  const from = state.host(dataHostId(vm));
   // A host that was shut down in order has all the data, and nothing has failed.
   const isPlanned = from?.shutdownIndex !== undefined;
   const isThere = from?.reachable === true || isPlanned;
@@ -200,7 +200,7 @@ export function applyVmReplicate(tx: Transaction, command: SnapshotCommand<'vmRe
   const hostIds = [...new Set(command.hostIds)];
   const vm = tx.state.vm(name);
   // While the VM waits for its data, its replicas may be all that is left.
-  if (vm?.uid !== uid || tx.state.host(dataHostId(vm) ?? 0)?.reachable !== true) return unchanged();
+  if (vm?.uid !== uid || tx.state.host(dataHostId(vm))?.reachable !== true) return unchanged();
   const { replication: before, ...rest } = vm;
   if (hostIds.join() === (before?.hostIds ?? []).join() && problem === before?.problem) return unchanged();
   const hosts = hostIds.flatMap((hostId) => tx.state.host(hostId) ?? []);

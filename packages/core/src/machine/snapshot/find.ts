@@ -71,8 +71,8 @@ export function commonBase(
 ): { readonly snapshot: string; readonly uid: string } | undefined {
   const distance = ({ id }: Snapshot): number => Math.abs(snapshotIndex(id) - near);
   // A failover has split the line. The old volume still shares the snapshot at which that happened.
-  const stored = state.table('volume').get(state.indexes.snapshots.volumeOfLine(line) ?? '');
-  const split = state.table('snapshot').get(stored?.replaced?.snapshot ?? '');
+  const stored = state.table('volume').get(state.indexes.snapshots.volumeOfLine(line));
+  const split = state.table('snapshot').get(stored?.replaced?.snapshot);
   const [base] = [...snapshotsOf(state, { uid: line }), ...(split === undefined ? [] : [split])]
     .filter(
       (snapshot) =>

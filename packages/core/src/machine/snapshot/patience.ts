@@ -38,7 +38,7 @@ function isGivenUp({ drain, membership }: Host): boolean {
 /** The wait of a VM whose failover would lose writes. Undefined when it is over. */
 export function waitForHost(state: ClusterState, vm: Vm, ageOf: AgeOf): Wait | undefined {
   const { settings, resumedAtMs } = state.cluster ?? {};
-  const host = state.host(dataHostId(vm) ?? 0);
+  const host = state.host(dataHostId(vm));
   if (host === undefined || isGivenUp(host) || vm.leaseEndedAtMs === undefined) return undefined;
   const usualMs = (settings?.replicaWaitSeconds ?? 0) * 1000;
   const from = (atMs: number, factor: number, cause: WaitCause): Wait => ({

@@ -34,7 +34,7 @@ export function replicaPlan(state: ClusterState, vm: Vm): ReplicaPlan | undefine
   let everySeconds = longestInterval(maxLossSeconds);
   let count = 1;
   for (const { protection, place, pool } of vmVolumes(vm)) {
-    const settings = state.host(place?.hostId ?? 0)?.settings.pools?.find(({ name }) => name === pool);
+    const settings = state.host(place?.hostId)?.settings.pools?.find(({ name }) => name === pool);
     const seconds = protection?.replicateSeconds ?? settings?.replicateSeconds ?? 0;
     if (seconds > 0) everySeconds = Math.min(everySeconds, seconds);
     count = Math.max(count, protection?.replicas ?? settings?.replicas ?? 1);

@@ -35,7 +35,6 @@ export interface SnapshotSubject {
   readonly purpose?: SnapshotPurpose;
 }
 
-/** A request for a snapshot. */
 export interface SnapshotRequest extends SnapshotSubject {
   readonly purpose: SnapshotPurpose;
   readonly for?: number;
@@ -61,7 +60,7 @@ export function poolProblem(state: ClusterState, volume: VmVolume, runs: boolean
 }
 
 function abilityProblem(state: ClusterState, { place, pool }: VmVolume, runs: boolean): string | undefined {
-  const host = state.host(place?.hostId ?? 0);
+  const host = state.host(place?.hostId);
   if (host === undefined) return `its host ${place?.host} has left the cluster`;
   const can = poolAbilities(host, pool);
   const where = `pool ${pool} of ${host.name}`;
@@ -78,7 +77,7 @@ function abilityProblem(state: ClusterState, { place, pool }: VmVolume, runs: bo
 
 /** The same for a backup, a clone, an image or a user's snapshot of a VM that runs. These are worth a full copy, which only QEMU makes. */
 export function liveCopyProblem(state: ClusterState, vm: Vm, volume: VmVolume): string | undefined {
-  const host = state.host(volume.place?.hostId ?? 0);
+  const host = state.host(volume.place?.hostId);
   const can = host && poolAbilities(host, volume.pool);
   if (can?.snapshots !== 'copy' || !inForce(state, 6)) return abilityProblem(state, volume, true);
   const failed = abilityProblem(state, volume, false);
@@ -119,7 +118,7 @@ export function snapshotProblem(state: ClusterState, subject: SnapshotSubject): 
     if ('deleting' in volume && volume.deleting === true) return `volume ${name} is being deleted`;
     if (origin !== undefined || (vm === undefined && jobFilling(state, volume.uid) !== undefined))
       return `volume ${name} is being restored: try again when that is done`;
-    if (state.host(place?.hostId ?? 0)?.reachable === false) return `its host ${place?.host} is unreachable`;
+    if (state.host(place?.hostId)?.reachable === false) return `its host ${place?.host} is unreachable`;
     const problem = mayCopy ? copyProblem(state, runs ? vm : undefined, volume) : poolProblem(state, volume, runs);
     if (problem !== undefined) return problem;
   }

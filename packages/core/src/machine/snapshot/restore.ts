@@ -98,7 +98,7 @@ export function storeReplaced(
     if (origin === undefined) {
       tx.put<StoredVolume>({ ...stored, replaced: why, modifiedIndex: tx.index });
       kept.push(old.uid);
-    } else if (tx.state.host(old.place?.hostId ?? 0) !== undefined) {
+    } else if (tx.state.host(old.place?.hostId) !== undefined) {
       // No VM has started with it, so it has no new data.
       tx.put<StoredVolume>({ ...stored, deleting: true, modifiedIndex: tx.index });
     }
@@ -138,7 +138,7 @@ function refuse({ id, name }: Snapshot, why: string): Verdict {
 /** The replacements on the host of the volumes, or why there can be none. */
 function inPlace(tx: Transaction, snapshot: Snapshot, volumes: readonly VmVolume[], vm?: Vm): Replacement[] | Verdict {
   const place = volumes[0]?.place;
-  const host = tx.state.host(place?.hostId ?? 0);
+  const host = tx.state.host(place?.hostId);
   if (host?.reachable !== true) {
     const wayOut = 'bring it back, or restore to a new volume with --as';
     return refuse(snapshot, `the volume is on ${place?.host ?? 'no host'}, which is unreachable: ${wayOut}`);
@@ -196,7 +196,7 @@ function restoreAs(tx: Transaction, snapshot: Snapshot, part: SnapshotPart, as: 
   const failed = `snapshot ${snapshot.name} cannot be restored as ${as}`;
   const over = dataRefusal(tx.state, snapshot.vm, failed, { adds: { diskMib: part.sizeMib } });
   if (over !== undefined) return over;
-  const hosts = [tx.state.host(near ?? 0), ...holdersOf(tx.state, snapshot)];
+  const hosts = [tx.state.host(near), ...holdersOf(tx.state, snapshot)];
   const usable = hosts.flatMap((one) => (one?.reachable === true ? [one] : []));
   const host = usable.find((one) => failureProblem(one, [part]) === undefined) ?? usable[0];
   const broken = host && failureProblem(host, [part]);

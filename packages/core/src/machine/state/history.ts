@@ -9,7 +9,6 @@ import { Ring } from './ring.ts';
  * states would differ.
  */
 export interface StateLimits {
-  /** Events. */
   readonly events: number;
   /** Results by request id. */
   readonly requests: number;

@@ -12,7 +12,6 @@ function isSameMember(a: Host, b: Host): boolean {
   );
 }
 
-/** All hosts. */
 export class HostTable {
   readonly #byId = new Map<number, Host>();
   readonly #idByName = new Map<string, number>();

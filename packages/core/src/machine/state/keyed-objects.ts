@@ -13,9 +13,8 @@ export class KeyedObjects<T> {
     this.#keyOf = keyOf;
   }
 
-  /** The object with this key. */
-  get(key: string): T | undefined {
-    return this.#byKey.get(key);
+  get(key: string | null | undefined): T | undefined {
+    return key == null ? undefined : this.#byKey.get(key);
   }
 
   /** Number of objects. */

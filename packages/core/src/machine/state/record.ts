@@ -20,12 +20,10 @@ export function addressKey(network: string, sequence: number): string {
 /** Key of the only cluster record. */
 export const CLUSTER_KEY = 'cluster';
 
-/** Key of an event. */
 export function eventKey(index: number, ordinal: number): string {
   return `event/${String(index).padStart(DIGITS, '0')}.${String(ordinal).padStart(ORDINAL_DIGITS, '0')}`;
 }
 
-/** Key of a host. */
 export function hostKey(id: number): string {
   return `host/${String(id).padStart(DIGITS, '0')}`;
 }

@@ -94,14 +94,13 @@ export class ClusterState {
     return this.#tables.cluster;
   }
 
-  /** The host with this id. */
-  host(id: number): Host | undefined {
-    return this.#tables.hosts.get(id);
+  /** The host with this id. Like the other lookups, it finds nothing for a missing key, such as the host of a pending VM. */
+  host(id: number | null | undefined): Host | undefined {
+    return id == null ? undefined : this.#tables.hosts.get(id);
   }
 
-  /** The host with this name. */
-  hostByName(name: string): Host | undefined {
-    return this.#tables.hosts.byName(name);
+  hostByName(name: string | null | undefined): Host | undefined {
+    return name == null ? undefined : this.#tables.hosts.byName(name);
   }
 
   /** The host with this libp2p peer id. */
@@ -140,8 +139,8 @@ export class ClusterState {
   }
 
   /** The VM with this name. */
-  vm(name: string): Vm | undefined {
-    return this.#tables.vms.get(name);
+  vm(name: string | null | undefined): Vm | undefined {
+    return name == null ? undefined : this.#tables.vms.get(name);
   }
 
   /** VMs by name, starting with the first that is not less than `from`. Invalid after the next change. */
@@ -155,8 +154,8 @@ export class ClusterState {
   }
 
   /** VMs assigned to a host, in no particular order. */
-  vmsOnHost(hostId: number): Generator<Vm> {
-    return this.#tables.vmsOnHost(hostId);
+  vmsOnHost(hostId: number | null | undefined): IteratorObject<Vm> {
+    return hostId == null ? [].values() : this.#tables.vmsOnHost(hostId);
   }
 
   /** VMs on other hosts that this host reserves room for, in no particular order. */

@@ -35,7 +35,6 @@ const RECORD_KINDS = (['address', 'event', 'request', ...SUBJECT_KINDS] as const
   `${a}/` < `${b}/` ? -1 : 1,
 );
 
-/** All tables. */
 export class StateTables {
   readonly hosts = new HostTable();
   readonly history: History;

@@ -8,8 +8,8 @@ import { no, notFound, type Verdict } from '../verdict.ts';
 /** Refuses if the requester lacks one of these grants. Nobody gives or takes more than they have. */
 export function beyondRequester({ state, by }: Transaction, grants: readonly Grant[]): Verdict | undefined {
   if (by?.checkedAt === undefined) return undefined;
-  const ofUser = state.table('user').get(by.user ?? '')?.grants;
-  const ofKey = state.table('key').get(by.key ?? '')?.grant;
+  const ofUser = state.table('user').get(by.user)?.grants;
+  const ofKey = state.table('key').get(by.key)?.grant;
   const limits = [...(ofUser === undefined ? [] : [ofUser]), ...(ofKey === undefined ? [] : [[ofKey]])];
   const missing = grants.find((grant) => limits.length === 0 || limits.some((held) => !covers(held, grant)));
   if (missing === undefined) return undefined;

@@ -55,7 +55,7 @@ export function addKey(
   hostIds: readonly number[] = [],
 ): Key {
   for (const old of [...tx.state.table('key').all()]) if (isOld(tx, old)) tx.delete(old);
-  const host = tx.state.hostByName(tx.by?.host ?? '');
+  const host = tx.state.hostByName(tx.by?.host);
   return tx.put<Key>({
     ...key,
     kind: 'key',
@@ -106,7 +106,7 @@ export function applyKeyCreate(tx: Transaction, command: UserCommand<'keyCreate'
 
 /** `keyInvite`. Only a login has all rights of its user, so any other caller could gain some. */
 export function applyKeyInvite(tx: Transaction, { secretHash, ttlSeconds }: UserCommand<'keyInvite'>): Verdict {
-  const login = tx.state.table('key').get(tx.by?.key ?? '');
+  const login = tx.state.table('key').get(tx.by?.key);
   if (login?.type !== 'login' || login.user === undefined) {
     return no(
       ERROR_CODES.forbidden,

@@ -16,7 +16,6 @@ export const SLOT_COUNT = 2 ** 24;
 /** First and last port for forwards that name no host port. */
 export const AUTO_PORTS: readonly [number, number] = [20_000, 29_999];
 
-/** Result of an allocation. */
 export type AllocationResult =
   | { readonly ok: true; readonly allocation: Allocation; readonly nextVmOrdinal: number }
   | { readonly ok: false; readonly message: string };

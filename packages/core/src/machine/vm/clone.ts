@@ -175,9 +175,9 @@ function draftClone(
   );
   if (common !== undefined)
     return refuse(`both guests would write to ${common.fullPath ?? common.path}. Give its module a relative path`);
-  const snapshot = state.table('snapshot').get(command.snapshot ?? '');
+  const snapshot = state.table('snapshot').get(command.snapshot);
   if (command.snapshot !== undefined && snapshot === undefined) return unknownSnapshot(command.snapshot);
-  const asked = state.hostByName(command.host ?? '');
+  const asked = state.hostByName(command.host);
   if (command.host !== undefined && asked === undefined) {
     return notFound('host', command.host, '`n3xctl host list` shows all hosts');
   }
@@ -240,7 +240,7 @@ export function applyVmClone(tx: Transaction, command: Clone, entry: Entry): Ver
       const requested = requestSnapshot(tx, { vm: source, purpose: 'clone', quiesce });
       if (!requested.ok) return requested;
     }
-    const snapshot = state.table('snapshot').get(data.snapshot ?? '');
+    const snapshot = state.table('snapshot').get(data.snapshot);
     if (snapshot !== undefined) {
       tx.put(awaitingData(state.vm(to) ?? vm, snapshot.id, data));
       putSpread(tx, snapshot);

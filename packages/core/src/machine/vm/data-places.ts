@@ -33,7 +33,7 @@ export function withHomeOn(vm: Vm, host: Host | undefined): Vm {
 
 /** The same on its present host. Call this after a change of its places or its declared volumes. */
 export function withHome(state: ClusterState, vm: Vm): Vm {
-  return withHomeOn(vm, state.host(vm.assignment?.hostId ?? 0));
+  return withHomeOn(vm, state.host(vm.assignment?.hostId));
 }
 
 /** A VM that its host has removed in order, and that therefore has nothing to return to. */
@@ -82,6 +82,6 @@ export function introducePlaces(tx: Transaction): void {
     const isUpdating = (vm.revision?.state ?? 'ready') !== 'ready' && (vm.status.evaluated?.disks ?? 0) > 0;
     if (!hasOwnCode(vm.spec) && !isUpdating) continue;
     const listed = { ...vm, dataPlaces: isUpdating ? [UNKNOWN_PLACE] : [...reportedPlaces(vm)] };
-    tx.put(withHomeOn(listed, tx.state.host((vm.assignment ?? vm.takenFrom)?.hostId ?? 0)));
+    tx.put(withHomeOn(listed, tx.state.host((vm.assignment ?? vm.takenFrom)?.hostId)));
   }
 }

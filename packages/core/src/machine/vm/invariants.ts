@@ -174,7 +174,6 @@ function checkIndexes(state: ClusterState, found: string[]): void {
   checkUsage(state, vms, found);
 }
 
-/** Checks all VMs. */
 export function checkVms(state: ClusterState, found: string[]): void {
   checkAllocations(state, found);
   checkAssignments(state, found);
@@ -195,7 +194,7 @@ function checkHold(state: ClusterState, vm: Vm, targetId: number, found: string[
 function checkMove(state: ClusterState, vm: Vm, found: string[]): void {
   const targetId = moveTargetId(vm);
   if (targetId !== undefined) checkHold(state, vm, targetId, found);
-  const source = state.host(vm.assignment?.hostId ?? 0);
+  const source = state.host(vm.assignment?.hostId);
   const cause = moveOf(vm)?.cause;
   if (source === undefined || (cause !== 'drain' && cause !== 'evacuate')) return;
   let leaving = 0;
@@ -227,7 +226,7 @@ export function checkVmStep(state: ClusterState, changes: readonly ObjectChange[
     const move = moveOf(object);
     if (move?.index === index) checkMove(state, object, found);
     const isAssigned = assignedAt(object) === index;
-    const host = state.host((isAssigned ? object.assignment?.hostId : move?.index === index ? move.targetId : 0) ?? 0);
+    const host = state.host(isAssigned ? object.assignment?.hostId : move?.index === index ? move.targetId : 0);
     const former = before?.kind === 'vm' && before.takenFrom?.epoch === object.assignment?.epoch ? before : undefined;
     if (host !== undefined) checkArrival(state, object, host, isAssigned, found, former?.takenFrom?.load);
   }

@@ -62,7 +62,7 @@ function lastingProblem(vm: Vm): string | undefined {
 /** Work that knows the VM by its present name. */
 function busyProblem(state: ClusterState, vm: Vm, to: string): string | undefined {
   const { name, uid, assignment } = vm;
-  const host = state.host(assignment?.hostId ?? 0);
+  const host = state.host(assignment?.hostId);
   if (host?.reachable === false) return `its host ${host.name} is unreachable. Bring it back first`;
   if (vm.foundVolumes !== undefined) return volumesDifferProblem(vm);
   if (host?.facts?.others?.vms.includes(to)) return `${host.name} has a foreign microVM ${to}. Choose another name`;

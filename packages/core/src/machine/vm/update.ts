@@ -55,7 +55,7 @@ const ARRIVAL_RULES: ReadonlySet<Misfit['rule']> = new Set([
 
 /** Why the changed VM cannot stay on its host. Rules that were already broken before the change do not count. */
 function placeRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | undefined {
-  const host = state.host(after.assignment?.hostId ?? 0);
+  const host = state.host(after.assignment?.hostId);
   if (host === undefined) return undefined;
   const loads = withoutVms(state.indexes, host.id, hostZone(host), [before]);
   const had = vmResources(before);

@@ -116,7 +116,7 @@ export function withList(tx: Transaction, vm: Vm, asked: readonly Volume[], volu
 
 /** Why the VM cannot have its new volumes on its current host. `anew`: whether it is assigned to that host again. */
 function placeRefusal(state: ClusterState, before: Vm, after: Vm, volume: string, anew: boolean): Verdict | undefined {
-  const host = state.host(after.assignment?.hostId ?? 0);
+  const host = state.host(after.assignment?.hostId);
   if (host === undefined) return undefined;
   const loads = withoutVms(state.indexes, host.id, hostZone(host), [before]);
   const had = vmResources(before);
@@ -493,7 +493,7 @@ export function applyVolumeDetach(tx: Transaction, command: VolumeCommand<'volum
       ? withList(tx, vm, without(volumeSpecs(vm.spec)), volumes)
       : withDeclared(tx, { ...vm, detachedPaths: [...new Set(vm.detachedPaths).add(volume.declared.path)] }, volumes);
   const against =
-    bootRefusal(vm.name, next.spec) ?? fenceRefusal(tx.state, tx.state.host(vm.assignment?.hostId ?? 0), vm, next);
+    bootRefusal(vm.name, next.spec) ?? fenceRefusal(tx.state, tx.state.host(vm.assignment?.hostId), vm, next);
   if (against !== undefined) return against;
   put(tx, next);
   letGo(tx, next, volume, true);

@@ -112,7 +112,7 @@ function isCreatable(place: DataPlace, all: readonly DataPlace[]): boolean {
  */
 export function declareNewPlaces(tx: Transaction, before: Vm, vm: Vm): Vm {
   const known = before.dataPlaces;
-  const host = tx.state.host(vm.assignment?.hostId ?? 0);
+  const host = tx.state.host(vm.assignment?.hostId);
   if (known === undefined || host === undefined || known.some(({ type }) => type === 'unknown')) return vm;
   const fresh = bindingPlaces(vm).filter(
     (place) => !known.some((old) => isSamePlace(old, place)) && isCreatable(place, placesOf(vm)),

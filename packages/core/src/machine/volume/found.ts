@@ -235,7 +235,7 @@ function mayRunRefusal(
 ): Verdict | undefined {
   const { name, status, lostGeneration = 0 } = vm;
   const refuse = (why: string) => no(ERROR_CODES.refused, `VM ${name} ${why}`, { name });
-  const home = state.host(vm.assignment?.hostId ?? 0);
+  const home = state.host(vm.assignment?.hostId);
   const away = [home, found].find((host) => host?.reachable === false)?.name;
   if (away !== undefined)
     return refuse(`may run on ${away}: bring that host back, or run \`n3xctl host delete ${away}\` if it is gone`);

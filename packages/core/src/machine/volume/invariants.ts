@@ -74,7 +74,6 @@ export function checkAssignedVolumes(state: ClusterState, vm: Vm, host: Host, fo
   }
 }
 
-/** Checks all volumes. */
 export function checkVolumes(state: ClusterState, found: string[]): void {
   const owners = new Map<string, string>();
   const claim = (uid: string, owner: string): void => {

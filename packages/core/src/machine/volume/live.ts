@@ -13,7 +13,7 @@ import { no, type Verdict } from '../verdict.ts';
 
 /** Whether the VM can get this volume without a stop, once its process runs. */
 function takesLive(state: ClusterState, vm: Vm, { pool = DEFAULT_POOL }: Volume): boolean {
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   if (!inForce(state, 6) || host?.reachable !== true || poolEngine(host, pool) !== undefined) return false;
   return vm.power === 'running' && !vm.deleting && vm.moving === undefined && !isArriving(vm) && !isRenaming(vm);
 }

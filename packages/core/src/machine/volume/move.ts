@@ -43,7 +43,7 @@ function movable(state: ClusterState, uid: string): { volume: StoredVolume; sour
   }
   const volume = state.table('volume').get(uid);
   if (volume === undefined || volume.deleting === true) return refuse('it is being deleted');
-  const source = state.host(volume.place?.hostId ?? 0);
+  const source = state.host(volume.place?.hostId);
   if (!volume.created || volume.place === undefined) return refuse('it was never made: there is nothing in it');
   if (volume.origin !== undefined) return refuse('it is being restored: try again when that is done');
   if (source === undefined) return refuse(`it was on ${volume.place.host}, which is no member any more`);

@@ -29,7 +29,7 @@ function mayWriteRefusal(state: ClusterState, vm: Vm, deed: string): Verdict | u
     });
   }
   // No job fills a volume whose host is gone.
-  const hasHost = ({ place }: VmVolume) => state.host(place?.hostId ?? 0) !== undefined || !inForce(state, 7);
+  const hasHost = ({ place }: VmVolume) => state.host(place?.hostId) !== undefined || !inForce(state, 7);
   if (vmVolumes(vm).some((one) => one.origin?.type === 'outside' && hasHost(one))) {
     const message = `VM ${name} is being restored: its volumes can be ${deed} when that is done. \`n3xctl backup jobs\` shows it`;
     return no(ERROR_CODES.refused, message, { name });
@@ -69,7 +69,7 @@ export function notStoppedRefusal(state: ClusterState, vm: Vm, deed: string): Ve
  * recovery may have lost such an entry, so the word of a host that has not returned from one does not count.
  */
 export function isStoppedOnSilentHost(state: ClusterState, vm: Vm): boolean {
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   if (host?.reachable !== false || host.membership === 'lost' || host.membership === 'joining') return false;
   if ((vm.moving ?? vm.volumeTransfer) !== undefined || vmVolumes(vm).some(({ origin }) => origin?.type === 'outside'))
     return false;

@@ -86,7 +86,7 @@ function growProblem(state: ClusterState, { volume, vm }: OwnedVolume, sizeMib: 
   const hostId = volume.place?.hostId ?? 0;
   if (state.host(hostId) === undefined) return `its host ${volume.place?.host} has left the cluster`;
   const more = [{ pool: volume.pool, sizeMib: sizeMib - volume.sizeMib }];
-  const peer = state.host(volume.mirror?.peer?.hostId ?? 0);
+  const peer = state.host(volume.mirror?.peer?.hostId);
   const fullPeer = peer && roomProblem(state, peer, more);
   if (fullPeer !== undefined) return `its peer ${peer?.name} ${fullPeer}`;
   for (const host of [hostId, ...(vm?.replication?.hostIds ?? [])].flatMap((id) => state.host(id) ?? [])) {
@@ -110,7 +110,7 @@ export function applyVolumeGrow(tx: Transaction, { uid, sizeMib }: VolumeCommand
   const over = overQuota(tx.state, found, { sizeMib }, `get ${size} for ${volume.name}`);
   if (over !== undefined) return over;
   change(tx, found, { sizeMib, growing: true });
-  const mirror = tx.state.table('mirror').get(volume.mirror?.name ?? '');
+  const mirror = tx.state.table('mirror').get(volume.mirror?.name);
   if (mirror !== undefined) tx.put({ ...mirror, sizeMib });
   const message = `${volume.name} grows from ${formatSizeMib(volume.sizeMib)} to ${size}`;
   tx.event({ kind: 'volume', name: uid }, 'Growing', message);

@@ -26,7 +26,7 @@ import { letGo, withVolumes } from './volumes.ts';
 
 /** The host of a VM whose data can be transferred now, or why there is none. */
 function idleHost(state: ClusterState, vm: Vm): Host | string {
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   if (vm.deleting) return 'it is being deleted';
   if (host === undefined) return 'it has no host: start it first';
   if (!host.reachable) return `its host ${host.name} is unreachable: bring that back first`;

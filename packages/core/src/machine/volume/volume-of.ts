@@ -9,7 +9,7 @@ export function volumeOf(
   state: ClusterState,
   uid: string,
 ): { readonly volume: VmVolume | StoredVolume; readonly vm: Vm | undefined } | undefined {
-  const vm = state.vm(state.indexes.volumeOwner(uid) ?? '');
+  const vm = state.vm(state.indexes.volumeOwner(uid));
   const volume = state.table('volume').get(uid) ?? vm?.volumes?.find((one) => one.uid === uid);
   return volume === undefined ? undefined : { volume, vm };
 }

@@ -29,7 +29,6 @@ import { foundInUseProblem } from './differing.ts';
 import { freeMib, idleMib, moreRoomText, usedMib } from './room.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
-/** The volumes in a spec. */
 export function volumeSpecs(spec: VmSpec): readonly Volume[] {
   return spec.source.kind === 'inline' ? spec.source.volumes : [];
 }
@@ -80,7 +79,7 @@ export function ownVolume(stored: StoredVolume, asked: Pick<Volume, 'name' | 'ke
 
 /** Why no guest may fill a volume without a VM: a restore has given the empty part of such volumes to another one. */
 function lentProblem(state: ClusterState, volume: VmVolume | StoredVolume): string | undefined {
-  const host = state.host(volume.place?.hostId ?? 0);
+  const host = state.host(volume.place?.hostId);
   const free = host && freeMib(state, host, volume.pool);
   if (host === undefined || free === undefined || free >= 0 || !inForce(state, 6)) return undefined;
   const spare = free + idleMib(state, host, volume.pool);

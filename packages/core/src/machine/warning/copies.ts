@@ -58,7 +58,7 @@ function lateness(kind: CopyKind, code: WarningCode, withoutMs: number, message:
 
 /** Backups share their data, so even a backup from after the damage may lack a part. */
 function damageIn(state: ClusterState, target: string | undefined): Pick<Copy, 'problem'> {
-  if (state.table('backuptarget').get(target ?? '')?.unreadable === undefined) return {};
+  if (state.table('backuptarget').get(target)?.unreadable === undefined) return {};
   return { problem: { code: 'BackupUnreadable', message: `its backup may not restore, because ${target} is damaged` } };
 }
 

@@ -307,12 +307,12 @@ export function* clusterWarnings(state: ClusterState): Generator<Warning> {
 function isNeedlesslyEmulated(state: ClusterState, { spec, status, assignment }: Vm): boolean {
   // A user's own flake may ask for it.
   if (status.emulated !== true || spec.placement.emulate === true || spec.source.kind === 'flake') return false;
-  return hasKvm(state.host(assignment?.hostId ?? 0) ?? {});
+  return hasKvm(state.host(assignment?.hostId) ?? {});
 }
 
 /** The warnings about a VM at the wall-clock time `wallMs`. */
 export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning[] {
-  const { phase, reason, message, sinceMs } = effectiveStatus(vm, state.host(vm.assignment?.hostId ?? 0));
+  const { phase, reason, message, sinceMs } = effectiveStatus(vm, state.host(vm.assignment?.hostId));
   const code = PHASE_CODES[phase];
   const found: Warning[] = [];
   if (code !== undefined) found.push({ ...warning(vm, 'state', code, message || `it is ${phase}`), sinceMs });

@@ -4,7 +4,6 @@ import type { RunModel } from './run-model.ts';
 import { lowerBound } from './search.ts';
 import { messageContent, writeText } from './texts.ts';
 
-/** One line. */
 export interface EventLine {
   readonly at: number;
   readonly text: string;

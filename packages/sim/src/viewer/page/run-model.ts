@@ -10,7 +10,6 @@ export interface RoleSpan extends Span {
   readonly term: number;
 }
 
-/** A fault. */
 export interface FaultSpan extends Span {
   readonly text: string;
   /** Numbers of the hosts in its text. */
@@ -39,7 +38,6 @@ const UNDERWAY = FATES.indexOf('underway');
 /** Length of the line for a message that never arrived, in microseconds. */
 const STUB_US = 100_000;
 
-/** A run. */
 export class RunModel {
   readonly recording: Recording;
   readonly tables: Tables;

@@ -26,7 +26,6 @@ function entries(count: number): string {
   return count === 1 ? '1 entry' : `${count} entries`;
 }
 
-/** The content of a message. */
 export function messageContent(model: RunModel, row: number): string {
   const { messages } = model.tables;
   const type = model.recording.types[messages.type[row] ?? 0] ?? '';
@@ -82,23 +81,19 @@ export function hostText(model: RunModel, host: number, at: number): string {
   return `${name}: ${role}${span.term > 0 ? ` in term ${span.term}` : ''} ${during}\napplied ${model.appliedAt(host, at)}`;
 }
 
-/** A leader. */
 export function leaderText(model: RunModel, { host, term, from, until }: RoleSpan): string {
   return `${model.recording.hosts[host]} leads in term ${term}\nfrom ${timeText(from)} for ${lengthText(until - from)}`;
 }
 
-/** A fault. */
 export function faultText({ text, from, until }: FaultSpan): string {
   return `${text}\nat ${timeText(from)}${until > from ? `, lasts ${lengthText(until - from)}` : ''}`;
 }
 
-/** An operation. */
 export function operationText({ client, asked, answered, host, outcome, from, until }: OperationSpan): string {
   const how = OUTCOMES[outcome] === 'open' ? 'no answer' : `${answered}${host === undefined ? '' : ` by ${host}`}`;
   return `client ${client}: ${asked}\n${how}\nasked ${timeText(from)}, ${lengthText(until - from)}`;
 }
 
-/** A VM. */
 export function vmText(model: RunModel, { name, host, from, until }: VmSpan): string {
   return `VM ${name} runs on ${model.recording.hosts[host]}\nfrom ${timeText(from)} for ${lengthText(until - from)} (checked once a second)`;
 }

@@ -30,7 +30,6 @@ export interface ContentScene {
   written(hostId: number, name: string): void;
 }
 
-/** The contents of all mirrors. */
 export class MirrorContents {
   scene: ContentScene | undefined;
   readonly #engines: () => Readonly<Record<MirrorEngine, EngineModel>>;

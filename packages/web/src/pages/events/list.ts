@@ -102,7 +102,6 @@ function Search({ events, time }: { events: readonly ClusterEvent[]; time(event:
   );
 }
 
-/** The page. */
 export function EventsPage(): View {
   const [written, setAt] = useParameter('at');
   const at = /^\d{1,15}$/.test(written) ? Number(written) : undefined;

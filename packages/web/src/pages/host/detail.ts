@@ -143,7 +143,6 @@ function overview(host: HostView): View {
   ];
 }
 
-/** The page. */
 export function HostPage({ name }: { name: string }): View {
   const reading = useRead('getHost', { params: { name }, query: LOCAL }, ['host', 'vm', 'volume']);
   const [tab, tabs] = useTabs<HostView>([

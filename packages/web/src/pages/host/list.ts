@@ -14,7 +14,6 @@ import { page } from '../../parts/page.ts';
 const NewMachines = onDemand<object>(null, async () => (await import('../later/pages.ts')).NewMachines);
 const zoneOf = (host: HostView) => host.ownLabels?.['zone'] ?? host.settings.labels['zone'] ?? '';
 
-/** The page. */
 export function HostsPage(): View {
   const { data, problem } = useCell(cluster);
   return page(

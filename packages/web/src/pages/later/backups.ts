@@ -235,6 +235,5 @@ export function Backups({ vm }: { vm: string | undefined }): View {
   });
 }
 
-/** The page. */
 export const BackupsPage = (): View =>
   page({ title: 'Backups', command: ctl('backup list --all-projects') }, h(Backups, { vm: undefined }));

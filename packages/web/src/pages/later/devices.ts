@@ -68,7 +68,6 @@ function deletion({ name }: DeviceView): View {
   });
 }
 
-/** The page. */
 export function DevicesPage(): View {
   const hosts = useCell(cluster).data?.hosts.map(({ name }) => name);
   return page(

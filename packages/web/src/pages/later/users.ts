@@ -77,7 +77,6 @@ function Keys(): View {
   );
 }
 
-/** The page. */
 export function UsersPage(): View {
   const actions = formButton({
     label: 'Create user',

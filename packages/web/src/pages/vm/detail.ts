@@ -198,7 +198,6 @@ function screenTab(vm: VmView): View {
   return box('card', hasScreen(vm.spec) ? [h(Screen, { vm, runs: hasProcess(vm) }), remark] : none);
 }
 
-/** The page. */
 export function VmPage({ name }: { name: string }): View {
   const reading = useRead('getVm', { params: { name }, query: LOCAL }, [`vm/${name}`, 'host', 'clock']);
   const { data } = reading;

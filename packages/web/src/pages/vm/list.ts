@@ -113,7 +113,6 @@ function Browser({ all }: { all: readonly VmBrief[] }): View {
   ];
 }
 
-/** The page. */
 export function VmsPage(): View {
   return page(
     { title: 'VMs', command: ctl('vm list --all-projects'), actions: createButton() },

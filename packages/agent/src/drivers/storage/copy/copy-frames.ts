@@ -22,7 +22,6 @@ import { z } from 'zod';
 export const CHUNK_BYTES = 256 * 1024;
 /** Number of consecutive holes after which other tasks get a turn, since holes involve no waiting. */
 export const HOLES_AT_ONCE = 64;
-/** Bytes of a digest. */
 export const DIGEST_BYTES = 32;
 /** Longest payload of a frame from the source. */
 export const MAX_COPY_FRAME_BYTES = 1 + DIGEST_BYTES + CHUNK_BYTES;

@@ -21,7 +21,6 @@ const POLL_MS = 10_000;
 const PROGRESS_MS = 500;
 const CLOSE_MS = 2_000;
 
-/** Options of the driver. */
 export interface ImageDriverOptions {
   readonly store: ImageStore;
   readonly snapshots: Pick<SnapshotImages, 'part'>;
@@ -33,7 +32,6 @@ export interface ImageDriverOptions {
   readonly deliver: (input: ImageInput) => void;
 }
 
-/** The image driver. */
 export class ImageDriver implements ImagePort {
   /** The requests that carry uploads, by the id of their image. */
   readonly uploads = new Clients((id) => this.#isPending(id), 'the upload of image');

@@ -18,7 +18,6 @@ import { RbdEngine } from './rbd-engine.ts';
 const POLL_MS = 1_000;
 const POLL_MAX_MS = 10_000;
 
-/** Options of the driver. */
 export interface MirrorDriverOptions extends Pick<MirrorDataOptions, 'source'> {
   /** All pools of the host. It takes the mirrored ones. */
   readonly pools: readonly Pool[];

@@ -20,7 +20,6 @@ const VIEW_POLL_MS = 1_000;
 /** Time in ms that actions get when n3xd ends. */
 const CLOSE_MS = 2_000;
 
-/** Options of the driver. */
 export interface SnapshotDriverOptions extends TakeContext {
   readonly journal: JournalPort;
   /** Copies a snapshot from another host into `snapshots`. It must end soon after the signal. */
@@ -32,7 +31,6 @@ export interface SnapshotDriverOptions extends TakeContext {
   readonly onObserved: (snapshots: readonly ObservedSnapshot[]) => void;
 }
 
-/** The snapshot driver. */
 export class SnapshotDriver implements SnapshotPort {
   readonly #options: SnapshotDriverOptions;
   readonly #queue = new KeyedQueue();

@@ -27,7 +27,6 @@ const recordSchema = z.object({
   /** MiB of data in each volume when this host took it. */
   used: z.array(z.object({ uid: volumeUidSchema, mib: z.int().min(0) })).optional(),
 });
-/** The record of a snapshot. */
 export type SnapshotRecord = z.infer<typeof recordSchema>;
 
 /** Reads a record. Undefined when it does not exist. Throws when it cannot be read or parsed. */

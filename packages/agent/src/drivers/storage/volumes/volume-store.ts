@@ -49,7 +49,6 @@ import { type Place, type PlaceKind, VolumePlaces } from './volume-places.ts';
 const VOLUME_DIRECTORY = /^v\d{1,16}-\d{1,4}$/;
 const MIB = 1_048_576;
 
-/** Options of a store. */
 export interface VolumeStoreOptions {
   readonly pools: readonly Pool[];
   readonly exec: Exec;

@@ -7,7 +7,6 @@ import { hasCode } from '../../../base/files.ts';
 /** State of a listening TCP socket (proc_net_tcp(5), include/net/tcp_states.h). */
 const LISTENS = '0A';
 
-/** A socket of this host. */
 export interface HostSocket {
   readonly protocol: Forward['protocol'];
   readonly port: number;

@@ -26,7 +26,6 @@ export interface Condition {
 /** The condition of a guest before its first probe. */
 export const UNASKED: Condition = { ready: false, unhealthy: false };
 
-/** Options of a loop. */
 export interface ProbeLoopOptions {
   readonly vm: DriverVm;
   readonly context: ProbeContext;

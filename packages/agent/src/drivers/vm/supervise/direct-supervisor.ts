@@ -67,7 +67,6 @@ const HELPERS = [
   { up: 'pci-setup', down: undefined },
 ] as const;
 
-/** Options of a direct supervisor. */
 export interface DirectSupervisorOptions {
   readonly layout: Layout;
   /** The fencing watchdog of the current membership. */
@@ -80,7 +79,6 @@ export interface DirectSupervisorOptions {
   readonly exec?: Exec;
 }
 
-/** The direct supervisor. */
 export class DirectSupervisor implements Supervisor {
   readonly kind = 'direct';
   readonly #options: DirectSupervisorOptions;

@@ -52,7 +52,6 @@ const FOLLOW_BUFFER_BYTES = 8 * 1_048_576;
 /** One day. A signal ends the following of a journal earlier. */
 const FOLLOW_MS = 86_400_000;
 
-/** Options of a systemd supervisor. */
 export interface SystemdSupervisorOptions {
   readonly layout: Layout;
   /** The fencing watchdog of the current membership. */
@@ -65,7 +64,6 @@ export interface SystemdSupervisorOptions {
   readonly runtimeUnits?: string;
 }
 
-/** The systemd supervisor. */
 export class SystemdSupervisor implements Supervisor {
   readonly kind = 'systemd';
   readonly #layout: Layout;

@@ -33,7 +33,7 @@ function copies(kind: CopyKind): Check {
 const mirrors: Check = ({ subject: { running } }) => {
   const state = running?.state;
   if (state === undefined) return [];
-  return [...state.vmsOnHost(running?.local.hostId ?? 0)].flatMap((vm) => {
+  return [...state.vmsOnHost(running?.local.hostId)].flatMap((vm) => {
     if (!vmVolumes(vm).some(({ mirror }) => mirror?.peer !== undefined)) return [];
     const problem = degradedMirror(state, vm);
     if (problem === undefined) return ok("the mirrors of this host's VMs are in sync");
@@ -43,7 +43,7 @@ const mirrors: Check = ({ subject: { running } }) => {
 
 const volumes: Check = ({ subject: { running } }) => {
   const state = running?.state;
-  const host = state?.host(running?.local.hostId ?? 0);
+  const host = state?.host(running?.local.hostId);
   if (state?.cluster?.recoveries === undefined || host === undefined) return [];
   const found = [...state.vms()].flatMap((vm) => {
     const isHere = dataHostId(vm) === host.id || vm.foundVolumes?.host === host.name;

@@ -89,7 +89,7 @@ function verdictOf(what: string, { bytes, inodes }: FileSystemSpace, shortage: S
 
 /** The pools of this host as it has reported them. None without a running member. */
 function reportedPools({ subject: { running } }: Survey): readonly PoolFacts[] {
-  return running?.state?.host(running.local.hostId ?? 0)?.facts?.pools ?? [];
+  return running?.state?.host(running.local.hostId)?.facts?.pools ?? [];
 }
 
 const poolsWork: Check = (survey) =>

@@ -56,8 +56,8 @@ export class Survey {
     const { config, running } = subject;
     this.subject = subject;
     this.layout = new Layout({ ...config.microvm, owner: undefined });
-    this.host = running?.state?.host(running.local.hostId ?? 0);
-    this.vms = [...(running?.state?.vmsOnHost(this.host?.id ?? 0) ?? [])];
+    this.host = running?.state?.host(running.local.hostId);
+    this.vms = [...(running?.state?.vmsOnHost(this.host?.id) ?? [])];
     this.edit = this.change(config.file ?? '', `$EDITOR ${word(config.file ?? '')}`);
   }
 

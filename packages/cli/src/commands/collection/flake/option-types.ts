@@ -27,7 +27,6 @@ export type PlainType =
   | 'modules'
   | 'fields';
 
-/** The type of an option. */
 export type OptionType =
   | PlainType
   | { readonly choices: readonly string[] }
@@ -35,7 +34,6 @@ export type OptionType =
   | { readonly each: readonly FlakeOption[] }
   | { readonly entries: EntryKind };
 
-/** One option. */
 export interface FlakeOption {
   readonly name: string;
   readonly type: OptionType;

@@ -28,7 +28,6 @@ export interface DeviceChanges {
   readonly baseHoles: readonly ByteRange[];
 }
 
-/** The state of a store. */
 export interface StoreState {
   readonly sizeBytes: number;
   readonly freeBytes: number;

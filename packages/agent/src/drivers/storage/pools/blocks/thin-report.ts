@@ -37,7 +37,6 @@ export const REPORT_OPTIONS = [
   ...['--options', Object.keys(rowSchema.shape).join(',')],
 ];
 
-/** A thin volume. */
 export interface ThinVolume extends DeviceSize {
   /** Its number in the pool's metadata. */
   readonly id: string;
