@@ -7,7 +7,7 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { leaseTimingOf } from '../model/lease-timing.ts';
 import { isOutage, outageWaitSeconds } from '../model/outage.ts';
 import type { Vm } from '../model/vm.ts';
-import { type LogIndex, NONE, type NodeId } from '../raft/types.ts';
+import type { LogIndex, NodeId } from '../raft/types.ts';
 import { CONTROL_OPTIONS } from './decision.ts';
 import type { UnreachableSince } from './unreachable-since.ts';
 
