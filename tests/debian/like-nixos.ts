@@ -15,7 +15,7 @@ const FOLDER = join(import.meta.dirname, 'like-nixos');
 /** Time in ms for one script in an emulated guest on a busy machine. */
 const SCRIPT_MS = 120_000;
 
-/** A system. Beside `app.service`, it has an echo server on port 7, and `old.service`, which always fails. */
+/** A system. Beside `app.service`, it has an echo server on port 7, and `old.service`, which always fails: slowly, if `/run/slow` exists. */
 export interface System {
   /** `app.service` writes this to `/run/app/version`. With `bad`, it fails. */
   readonly version: string;
@@ -23,12 +23,14 @@ export interface System {
   readonly store?: 'disk' | 'image' | 'host';
   /** Whether its pre-switch check fails. */
   readonly refuses?: boolean;
+  /** False for `restartIfChanged = false` on `app.service`. */
+  readonly restarts?: boolean;
   readonly fstab?: string;
 }
 
 /** Writes the module of a system for `--module`, and returns its path. */
 export async function writeSystem(directory: string, system: System): Promise<string> {
-  const { version, store = 'disk', refuses = false, fstab = '' } = system;
+  const { version, store = 'disk', refuses = false, restarts = true, fstab = '' } = system;
   const disk = await debianImage();
   const { stdout: entry } = await run(['mtype', '-i', `${disk}@@1M`, '::loader/entries/debian.conf']);
   const text = (name: string) => readFile(join(FOLDER, name), 'utf8');
@@ -36,6 +38,7 @@ export async function writeSystem(directory: string, system: System): Promise<st
     disk,
     store,
     refuses,
+    restarts,
     fstab,
     kernelParams: /^options (.*)$/m.exec(entry)?.[1]?.replace(' rw ', ' ') ?? '',
     init: await text('init.sh'),

@@ -173,7 +173,7 @@ t.test('wrong input gets one line, and leaves no file', async (t) => {
   const before = await vmFiles();
   for (const [args, line] of [
     [['bad', made('in')], /names another file/],
-    [['bad', made('huge')], /has 1024.0T, which is more than the limit/],
+    [['bad', made('huge')], /has 1024.0 TiB, which is more than the limit/],
     [['bad', `${SERVER}/broken`], /the download from \S+ broke off/],
     [['bad', `${SERVER}/page`], /web page/],
     [['bad', `${SERVER}/missing`], /404/],

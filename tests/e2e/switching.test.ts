@@ -100,6 +100,21 @@ await t.test('a newly failed unit takes the update back, and so does a user', as
   t.ok(await echoes('c'));
 });
 
+await t.test(
+  'a unit that is slow to fail again fails no update, and a service that NixOS leaves alone is named',
+  async (t) => {
+    await ok('vm update web --ready-timeout 90s');
+    await inGuest(await settled(), ': >/run/slow');
+    const done = await update({ version: 'later', restarts: false });
+    t.equal(done.code, 0, done.stderr);
+    t.match(done.stderr, /NixOS leaves app\.service on the previous version/);
+    const vm = await web();
+    t.same(await guestNow(vm), { version: '3', boot });
+    await inGuest(vm, 'rm /run/slow; systemctl kill old.service; systemctl start old.service');
+    await update({ version: '3' });
+  },
+);
+
 await t.test('the guest goes back by itself when n3xd is killed halfway', async (t) => {
   await ok('vm update web --ready-timeout 40s');
   const vm = await settled();

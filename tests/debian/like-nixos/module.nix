@@ -60,13 +60,14 @@ let
     '';
     "echo.socket" = "[Socket]\nListenStream=7\nAccept=yes";
     "echo@.service" = "[Service]\nExecStart=cat\nStandardInput=socket";
-    "old.service" = "[Service]\nType=oneshot\nExecStart=false";
+    "old.service" = "[Service]\nType=oneshot\nExecStart=sh -c '[ ! -e /run/slow ] || sleep 600; false'";
     "app.service" = ''
       [Service]
       Type=exec
       ExecStart=${shell "app" given.app}
       RuntimeDirectory=app
       ProtectSystem=strict
+      X-RestartIfChanged=${lib.boolToString given.restarts}
     '';
   };
   etc = build "units" { } (

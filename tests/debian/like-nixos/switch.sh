@@ -7,11 +7,12 @@ flock --nonblock 8 || { echo 'Could not acquire lock' >&2; exit 11; }
 [ "${NIXOS_NO_CHECK-}" = 1 ] || "$PRE_SWITCH_CHECK" || { echo 'Pre-switch checks failed' >&2; exit 1; }
 [ "$1" != check ] || exit 0
 
-code=0 stop=
+code=0 stop= skip=
 for file in /etc/systemd/system/*.service; do
   unit=${file##*/}
   cmp -s "$file" "$TOPLEVEL/etc/systemd/system/$unit" && continue
-  case $(systemctl is-active "$unit") in active | activating) stop="$stop $unit" ;; esac
+  case $(systemctl is-active "$unit") in active | activating) ;; *) continue ;; esac
+  if grep -qsx X-RestartIfChanged=false "$TOPLEVEL/etc/systemd/system/$unit"; then skip="${skip:+$skip, }$unit"; else stop="$stop $unit"; fi
 done
 if [ -n "$stop" ]; then
   echo "stopping the following units:$stop" >&2
@@ -19,6 +20,7 @@ if [ -n "$stop" ]; then
   # shellcheck disable=SC2086 # names of units
   systemctl stop $stop
 fi
+[ -z "$skip" ] || echo "NOT restarting the following changed units: $skip" >&2
 echo 'activating the configuration...' >&2
 "$TOPLEVEL/activate" "$TOPLEVEL" || { echo 'Failed to run activate script' >&2; code=2; }
 systemctl reset-failed

@@ -1,4 +1,5 @@
 /** What verbs share that take a VM or a set of VMs. */
+
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -9,6 +10,7 @@ import { setLine } from '../output/set-text.ts';
 import { vmLine } from '../output/vm-text.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
 import { UsageError } from '../sdk/errors/usage-error.ts';
+import { printable } from '../sdk/texts/printable.ts';
 import { waitForSet } from '../wait/set-wait.ts';
 import { waitForVm } from '../wait/vm-wait.ts';
 
@@ -83,6 +85,8 @@ export async function showVm(
   const vm = waits ? await waitForVm(context, { goal: 'updated', vm: answer.vm, deadline: until }) : answer.vm;
   const lacksKeys = waits && vm.status.reason === KEYS_PENDING;
   if (lacksKeys) context.warn([vm.status.message]);
+  const caveat = waits && vm.revision?.state === 'ready' && vm.revision.index === index && vm.revision.message;
+  if (caveat) context.warn([printable(caveat)]);
   const text = () =>
     vmLine(vm, `${doneText(change, answer, waits)}${lacksKeys ? ', but its ssh keys are pending' : ''}`);
   await context.show({ vm, changed, index, ...(notes && { notes, noteCodes }) }, { names: [vm.name], text });

@@ -179,7 +179,9 @@ function* declaring(
     if (isRebuilt || item.action === 'create') found.builds.push(...buildsOf(after, planned));
     found.notes.push(...notesOf(state, planned, isRebuilt));
     const last = steps.at(-1);
-    const joins = last !== undefined && !(interrupts || deletes || last.interrupts || last.deletes);
+    const isAlone = interrupts || deletes || rankOf(follow, item) > 0;
+    const joins =
+      last !== undefined && !isAlone && !(last.interrupts || last.deletes || rankOf(follow, last.items[0]) > 0);
     if (joins) last.items.push(item);
     else steps.push({ collection, items: [item], interrupts, deletes });
     yield;
@@ -246,10 +248,14 @@ function fitting(builds: Findings['builds'], room: number): Findings['builds'] {
   });
 }
 
-/** A guest that fails each commit must not keep the others from their updates each time. */
-function failedLast({ failed }: Follow, steps: readonly FollowStep[]): FollowStep[] {
-  const isLast = ({ interrupts, items }: FollowStep) => interrupts && items.every((one) => isAmong(failed, one));
-  return [...steps.filter((step) => !isLast(step)), ...steps.filter(isLast)];
+/** 0 unless a guest has failed before, and highest for the latest failure. Others may name a new guest, so it keeps its place. */
+function rankOf({ failed = [] }: Follow, item: FollowItem | undefined): number {
+  return item === undefined || item.action === 'create' ? 0 : failed.findIndex((one) => isAmong([one], item)) + 1;
+}
+
+/** A guest that fails each commit must not keep the others from their updates each time, even those that have failed too. */
+function failedLast(follow: Follow, steps: readonly FollowStep[]): FollowStep[] {
+  return steps.toSorted((a, b) => rankOf(follow, a.items[0]) - rankOf(follow, b.items[0]));
 }
 
 /** Plans a commit. Throws `N3X_REFUSED` with the cause in `details.errorCode`. It never changes `state`. */

@@ -54,8 +54,10 @@ in
     users.users.root.openssh.authorizedKeys.keys = [ mark ];
 
     # The keys are in memory, so a key that is taken away is gone at the next start.
+    # A switch runs this again, and must take the keys from users who have lost them.
     systemd.services.n3x-settings.postStart = lib.optionalString config.services.openssh.enable (
-      lib.concatMapStrings (user: "ln -sfn ssh-keys \${lib.escapeShellArg "${KEYS_PREFIX}\${user.name}"}\\n") users
+      "rm -f ${KEYS_PREFIX}*\\n"
+      + lib.concatMapStrings (user: "ln -sfn ssh-keys \${lib.escapeShellArg "${KEYS_PREFIX}\${user.name}"}\\n") users
     );
   };
 }

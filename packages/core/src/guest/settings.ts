@@ -88,25 +88,31 @@ let
   # Without room for a disk, the settings are part of the system.
   inherit (config.environment) etc;
   builtIn = lib.optionalString (etc ? "n3x/settings") (etc."n3x/settings".source or "/etc/n3x/settings");
-  ports = "/run/n3x/vm/ports.nft";
+  sshPorts = "/run/n3x/vm/ssh.nft";
   backend = config.networking.firewall.backend or (if config.networking.nftables.enable then "nftables" else "iptables");
   # A module that sets openFirewall decides alone.
   inherit (config.services) openssh;
   opensSsh = openssh.enable && openssh.ports != [ ] && options.services.openssh.openFirewall.highestPrio > 1000;
+  # With this comment in its rules, the firewall reloads when a switch changes the ports.
+  sshComment = "# ssh: \${lib.optionalString opensSsh (toString openssh.ports)}";
 in
 {
 ${UNPACK}
-  systemd.services.n3x-settings.postStart = lib.optionalString opensSsh ''
-    [ ! -e /run/n3x/vm/open-ssh ] || printf 'tcp dport %s accept\\n' \${toString openssh.ports} >>\${ports}
+  systemd.services.n3x-settings.postStart = "rm -f \${sshPorts}\\n" + lib.optionalString opensSsh ''
+    [ ! -e /run/n3x/vm/open-ssh ] || printf 'tcp dport %s accept\\n' \${toString openssh.ports} >\${sshPorts}
   '';
 
   networking.firewall.extraCommands = lib.mkIf (backend == "iptables") ''
-    [ ! -e \${ports} ] || while read -r protocol _ port _; do
-      ip46tables -A nixos-fw -p "$protocol" --dport "$port" -j nixos-fw-accept
-    done <\${ports}
+    \${sshComment}
+    for ports in /run/n3x/vm/*.nft; do
+      [ ! -e "$ports" ] || while read -r protocol _ port _; do
+        ip46tables -A nixos-fw -p "$protocol" --dport "$port" -j nixos-fw-accept
+      done <"$ports"
+    done
   '';
   # A pattern may match no file, as it does when NixOS checks the rules.
   networking.firewall.extraInputRules = lib.mkIf (backend == "nftables") ''
+    \${sshComment}
     include "/run/n3x/vm/*.nft"
   '';
 }

@@ -19,6 +19,11 @@ export function timerSeconds(spec: Pick<VmSpec, 'readyTimeoutSeconds'>): number 
   return switchSeconds(spec) + CONFIRM_SECONDS;
 }
 
+/** Time in seconds for which an activation waits for units that had failed before: half of the time for the switch. */
+export function patienceSeconds(timer: number): number {
+  return Math.floor((timer - CONFIRM_SECONDS) / 2);
+}
+
 /** The runner whose system the guest runs. Undefined without a process. */
 export function activeRunner(status: Pick<VmStatus, 'bootedRunner' | 'switchedRunner'>): string | undefined {
   return status.switchedRunner ?? status.bootedRunner;

@@ -56,6 +56,8 @@ export interface ObservedSwitch {
   readonly problem?: string | undefined;
   /** Once the activation has ended: the guest's failed units, and those that had failed under the last system it has kept. */
   readonly units?: { readonly failed: readonly string[]; readonly failedBefore: readonly string[] } | undefined;
+  /** With `trial`: the changed units that NixOS does not restart, as with `restartIfChanged = false`. */
+  readonly skipped?: readonly string[] | undefined;
   /** With `trial`: set until all probes have succeeded. It has the error of the first one that did not. */
   readonly probeSaid?: string | undefined;
 }

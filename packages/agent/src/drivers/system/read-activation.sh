@@ -1,4 +1,5 @@
 # Functions that judge an activation, on a host or in a guest. `$here/failed` lists the units that had failed before.
+# `$skipped` may name a file for the changed units that NixOS does not restart.
 #
 # The exit code of switch-to-configuration says little. It is 4 for a unit that has been failing for weeks, and also for a
 # firewall that did not reload. A 4 replaces the 2 of a failed activation script. After a fatal error it is the last errno,
@@ -23,6 +24,7 @@ read_activation() {
       'n3x-exit-code '*) code=${line#* } && break ;;
       *'stopping the following units'* | *'activating the configuration...') [ $stage = complete ] || stage=begun ;;
       *'restarting sysinit-reactivation.target') stage=complete fatal= ;;
+      'NOT restarting the following changed units: '*) [ -z "${skipped-}" ] || printf '%s\n' "${line#*: }" >"$skipped" ;;
       'warning: the following units failed'*) explained=yes ;;
       *'Failed to run activate script' | 'Failed to '*' user unit '*) failure ;;
       # The switch cannot reach a user whose manager had failed before.

@@ -209,7 +209,7 @@ t.test('thresholds of disks', async (t) => {
   const short = { ...disk, bytes: { size: 2 ** 42, free: 2 ** 30 }, inodes: { size: 9000, free: 0 } };
   t.match(spaceVerdicts(short), [{ status: 'warn' }, { status: 'bad' }]);
   t.match(spaceVerdicts({ ...short, places: ['store', 'data'] })[0], {
-    message: 'the file system of the Nix store and the data directory has only 1.0 GiB of 4096.0 GiB free',
+    message: 'the file system of the Nix store and the data directory has only 1.0 GiB of 4.0 TiB free',
     remedy: 'nix-collect-garbage --delete-older-than 7d',
   });
 });

@@ -1,6 +1,8 @@
 import t from 'tap';
+import { isReplaceable } from '../../machine/follow/next.ts';
 import { sampleSystem } from '../../machine/sample-rollout.ts';
 import type { FollowSettings } from '../../model/follow.ts';
+import { SWITCHING } from '../../model/switching.ts';
 import { rollbackNotes } from '../../notes/vm-change.ts';
 import { BROKEN_MIB, declaredVm, FollowCluster, MONDAY_MS, UNBUILDABLE_MIB } from './test-cluster.ts';
 
@@ -183,6 +185,40 @@ t.test('a failed guest goes back alone, and comes last in the next commit', asyn
   ]);
   lab.push({ objects: vms(768, BROKEN_MIB, 768) });
   t.same(memory(lab), [768, 256, 768]);
+});
+
+t.test('a guest that has failed once gets later commits, although another fails each time', async (t) => {
+  const lab = deployed();
+  lab.push({ objects: vms(BROKEN_MIB, 256, 256) });
+  lab.push({ objects: vms(BROKEN_MIB, BROKEN_MIB, 256) });
+  lab.push({ objects: vms(BROKEN_MIB, 512, 256) });
+  t.match(lab.warnings[0], /VM vm0 has rolled back.* It has not reached vm vm1\./);
+  for (const mib of [640, 768]) {
+    lab.push({ objects: vms(BROKEN_MIB, mib, 256) });
+    t.same(memory(lab), [256, mib, 256]);
+  }
+  t.same(lab.follow.failed, [{ kind: 'vm', name: 'vm0' }]);
+});
+
+t.test('a broken new guest comes last in the next commit', async (t) => {
+  const lab = deployed();
+  for (const mib of [512, 768]) lab.push({ objects: [declaredVm('bad', BROKEN_MIB), ...vms(mib, mib, mib)] }, 40);
+  t.same(memory(lab), [BROKEN_MIB, 768, 768, 768]);
+});
+
+t.test('no commit replaces one whose guest is in the middle of a switch', async (t) => {
+  const lab = deployed();
+  lab.silent.add('vm0');
+  lab.push({ objects: vms(512, 256, 256) }, 15);
+  const vm = lab.state.vm('vm0');
+  if (vm === undefined) throw new Error('no VM');
+  for (const [reason, expected] of [
+    [SWITCHING, false],
+    ['BuildFailed', true],
+  ] as const) {
+    lab.state.put({ ...vm, status: { ...vm.status, phase: 'running', reason, observedGeneration: vm.generation } });
+    t.equal(isReplaceable(lab.state, lab.follow), expected, reason);
+  }
 });
 
 t.test('of the new guests of one step, only the failed one is stopped', async (t) => {

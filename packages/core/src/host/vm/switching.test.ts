@@ -152,20 +152,30 @@ t.test('a guest that cannot switch reboots, and its VM says why', async (t) => {
     t.ok(act(host).includes('stop web'));
     return host.vm().status.rebootCause?.message;
   };
-  const refuse = (changes: Partial<VmSpecInput>) => (host: Switching) => {
-    host.update(changes);
+  const refuse = (host: Switching) => {
+    host.update();
     host.begins();
     return host.reaches({ phase: 'refused', problem: 'its kernel has changed' });
   };
   const after = (signs: Partial<ObservedVm>) => (host: Switching) => [...host.show(signs), ...host.update()];
-  t.equal(causeAfter(refuse({})), 'its kernel has changed');
-  t.equal(causeAfter(refuse({ memoryMib: 777 })), 'the update changes its memory');
+  t.equal(causeAfter(refuse), 'its kernel has changed');
+  t.equal(
+    causeAfter((host) => host.update({ memoryMib: 777 })),
+    'the update changes its memory',
+  );
   t.equal(
     causeAfter((host) => host.update({ source: { kind: 'inline', diskIops: 100 } })),
     'the update changes its diskIops',
   );
   t.equal(causeAfter(after({ ready: false })), 'its guest was not ready');
   t.equal(causeAfter(after({ runState: 'paused' })), 'its guest stood still (paused)');
+});
+
+t.test('the history names the changed units that NixOS has not restarted', async (t) => {
+  const host = inSwitch();
+  host.reaches({ phase: 'trial', units: WELL, skipped: ['vault.service'] });
+  const { state, message } = host.vm().revision ?? {};
+  t.same([state, message], ['ready', 'NixOS leaves vault.service on the previous version until a restart']);
 });
 
 t.test('without the setting an update reboots, and the setting alone changes nothing', async (t) => {

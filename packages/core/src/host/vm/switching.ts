@@ -3,6 +3,7 @@
  * any build, and the guest keeps the system only after that. A failed build goes back as any does: the log restores the previous
  * one, which is then the next switch. `docs/internals/decisions/guest-switches.md` has the reasons.
  */
+import { firstFew } from '../../base/first-few.ts';
 import { lastReady } from '../../machine/vm/revisions.ts';
 import { causesText, rebootCauses } from '../../machine/vm/spec-changes.ts';
 import { healthProbe } from '../../model/care.ts';
@@ -20,6 +21,8 @@ import type { Step } from './step.ts';
 const ATTEMPTS_MAX = 3;
 /** Time in ms beyond the guest's timer for its last answer. */
 const ANSWER_MS = 30_000;
+/** Maximum number of units that a message names. */
+const UNITS_NAMED = 3;
 
 /** A VM with a process. */
 export interface SwitchTurn {
@@ -73,6 +76,12 @@ export function stepToKept(turn: SwitchTurn): Step | undefined {
   return (hasPassed || mayPass) && !isOverdue(turn, last) ? waiting(turn) : undefined;
 }
 
+/** A setting that only a boot applies, as a text to follow "because". */
+function changedSetting({ revisions = [], spec }: Vm): string | undefined {
+  const causes = rebootCauses(lastReady(revisions)?.spec ?? spec, spec);
+  return causes.length === 0 ? undefined : `the update changes its ${causesText(causes)}`;
+}
+
 /**
  * Tells the cluster why the guest reboots. Undefined once it knows: the host's record ends with the process. A changed setting
  * says more than what the driver has found in the runners.
@@ -80,8 +89,7 @@ export function stepToKept(turn: SwitchTurn): Step | undefined {
 function beforeReboot({ vm, running }: SwitchTurn, found: string): Step | undefined {
   const generation = buildGeneration(vm);
   if (vm.status.rebootCause?.generation === generation) return undefined;
-  const causes = rebootCauses(lastReady(vm.revisions ?? [])?.spec ?? vm.spec, vm.spec);
-  const message = causes.length === 0 ? found : `the update changes its ${causesText(causes)}`;
+  const message = changedSetting(vm) ?? found;
   return { seen: { ...running, rebootCause: { generation, message: message.slice(0, 512) } } };
 }
 
@@ -102,7 +110,8 @@ function probesOf({ vm: { spec }, observed }: SwitchTurn): Probe[] {
 
 function obstacleOf({ vm, observed }: SwitchTurn): string | undefined {
   if (observed.runState !== undefined) return `its guest stood still (${observed.runState})`;
-  return switchObstacle(vm.spec) ?? (observed.ready ? undefined : 'its guest was not ready');
+  // The runners may match all the same, if the settings are part of the system.
+  return switchObstacle(vm.spec) ?? changedSetting(vm) ?? (observed.ready ? undefined : 'its guest was not ready');
 }
 
 /** Begins the next attempt. `spent` is the cause of the reboot if none is left. */
@@ -134,12 +143,18 @@ function giveUp(turn: SwitchTurn, why: string): Step | undefined {
   return beforeReboot(turn, `its switch has failed: ${why}`);
 }
 
+function skippedText({ skipped = [] }: ObservedSwitch): string {
+  if (skipped.length === 0) return '';
+  return `NixOS leaves ${firstFew(skipped, UNITS_NAMED)} on the previous version until a restart`;
+}
+
 function judgeTrial(turn: SwitchTurn, last: ObservedSwitch): Step | undefined {
   const { vm } = turn;
   const { phase, problem, units, probeSaid } = last;
   const fault = (units && newlyFailedText(units.failed, units.failedBefore)) ?? problem;
   if (fault !== undefined) return giveUp(turn, fault);
-  if (phase === 'trial' && probeSaid === undefined) return { ...waiting(turn), ...judged(vm, 'ready', '') };
+  if (phase === 'trial' && probeSaid === undefined)
+    return { ...waiting(turn), ...judged(vm, 'ready', skippedText(last)) };
   const seconds = switchSeconds(vm.spec);
   if (elapsedMs(turn, last) < seconds * 1000)
     return waiting(turn, probeSaid && `has switched, and waits: ${probeSaid}`);

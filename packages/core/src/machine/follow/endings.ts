@@ -139,7 +139,7 @@ export function deployed(tx: Transaction, follow: Changing): Follow {
 
 /** What stays with a commit that has failed, and what it has not reached, as further sentences. */
 function restText({ state }: Transaction, follow: Changing): string {
-  const { change, failed } = follow;
+  const { change } = follow;
   const rollout = rolloutOf(state, change);
   const hosts = (step: string) =>
     (rollout ? hostsOf(state, rollout) : []).flatMap((one) =>
@@ -147,7 +147,7 @@ function restText({ state }: Transaction, follow: Changing): string {
     );
   const stray = follow.strays.filter(({ commit }) => commit === change.commit);
   const kept = [...hosts('updated'), ...stray.filter(({ isStopped }) => !isStopped).map(referenceText)];
-  const rest = change.steps.slice(change.applied).flatMap(({ items }) => items.filter((one) => !isAmong(failed, one)));
+  const rest = change.steps.slice(change.applied).flatMap(({ items }) => items);
   const unreached = [...hosts('skipped'), ...rest.map(referenceText)];
   return [
     change.takesBack === 'hosts' &&

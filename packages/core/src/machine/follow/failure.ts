@@ -66,8 +66,9 @@ function withOnlyFailed(state: ClusterState, follow: Changing): Changing {
   // A new guest has no old build that could clear the hosts.
   const created = arrived.filter(({ action }) => action === 'create');
   const takesBack = held.some((one) => wasTried(one) && isAmong(created, one)) ? 'hosts' : 'failed';
-  const guests = culprits.filter((one) => (one.kind === 'vm' || one.kind === 'vmset') && !isAmong(follow.failed, one));
-  const failed = [...(follow.failed ?? []), ...guests.map(({ kind, name }) => ({ kind, name }))];
+  const guests = culprits.filter(({ kind }) => kind === 'vm' || kind === 'vmset');
+  const untried = (follow.failed ?? []).filter((one) => !isAmong(arrived, one) && !isAmong(guests, one));
+  const failed = [...untried, ...guests.map(({ kind, name }) => ({ kind, name }))];
   const staying = arrived.filter((one) => !isAmong(culprits, one));
   return {
     ...changed(withStrays(follow, staying), { undo, takesBack }),

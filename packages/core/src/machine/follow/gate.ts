@@ -1,5 +1,6 @@
 /** Whether the objects of a step have become what the step asked for. */
 import type { Change, Watched } from '../../model/follow.ts';
+import { SWITCHING } from '../../model/switching.ts';
 import { isHalted, type Vm } from '../../model/vm.ts';
 import { templateRevision, type VmSet } from '../../model/vm-set.ts';
 import { findDeclarable, isDeleting, type Reference } from '../collection/members.ts';
@@ -15,13 +16,16 @@ export interface Holding {
   readonly stuck?: 'away' | 'noHost' | 'retries' | undefined;
 }
 
+/** The reasons of a running VM whose update makes progress. */
+const AT_WORK: ReadonlySet<string> = new Set(['', 'Updating', SWITCHING]);
+
 function whyStuck(state: ClusterState, { assignment, status, revision, generation }: Vm): Holding['stuck'] {
   if (assignment === null) return 'noHost';
   if (state.host(assignment.hostId)?.reachable !== true) return 'away';
   if (status.observedGeneration < generation) return undefined;
   if (status.phase === 'pending') return 'noHost';
   // It keeps running while its next build fails.
-  const cannotBuild = status.phase === 'running' && status.reason !== '' && status.reason !== 'Updating';
+  const cannotBuild = status.phase === 'running' && !AT_WORK.has(status.reason);
   return revision?.state === 'pending' && (status.phase === 'failed' || cannotBuild) ? 'retries' : undefined;
 }
 

@@ -280,11 +280,13 @@ export function applyTrialResult(
     const active = activeRunner(vm.status);
     // A rollback must not return to a runner without the new volumes.
     const runner = revision.live === undefined ? active : currentRunner;
+    const caveat = switching === true && gate.message !== '' ? gate.message : undefined;
     tx.put({
       ...vm,
       revision: {
         ...rest,
         state: 'ready',
+        ...(caveat && { message: caveat }),
         ...(runner === undefined ? agentOf(revision) : { runner, ...agentOf(vm.status) }),
         ...(evaluated === undefined ? {} : { evaluated }),
       },
@@ -293,7 +295,7 @@ export function applyTrialResult(
     tx.event(
       aboutVm(vm.name),
       'Updated',
-      `${verb} the build of generation ${revision.restores ?? revision.generation}`,
+      `${verb} the build of generation ${revision.restores ?? revision.generation}${caveat ? `, but ${caveat}` : ''}`,
     );
     return 'ready';
   }

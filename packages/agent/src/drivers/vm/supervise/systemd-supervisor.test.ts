@@ -34,7 +34,7 @@ begin() {
 case $verb in
   cat) echo "ConditionPathExists=/state/%i/current/bin/microvm-run" ;;
   start) rm -f stopped; if [ -e late ]; then : >queued; elif [ ! -e fail ] && [ ! -e never ]; then begin; fi ;;
-  daemon-reload) : ;;
+  daemon-reload) cat units/*/50-n3x.conf >>loaded 2>/dev/null; : ;;
   is-system-running) if [ -e stopping ]; then echo stopping; exit 1; else echo running; fi ;;
   stop)
     case $unit in
@@ -366,4 +366,19 @@ t.test('a unit that fails is told', async (t) => {
   await writeFile(join(directory, 'fail'), '');
   await t.rejects(supervisor.start('web', runner, cause(0)), { reason: 'StartFailed', message: /exit-code/ });
   t.equal((await marker()).run, null);
+});
+
+t.test('the receiver of a switched guest starts the runner that this guest has booted', async (t) => {
+  const { directory, layout, supervisor, runner } = await setUp(t);
+  const booted = `${runner}-booted`;
+  await supervisor.start('web', booted, cause(0));
+  const [, setBooted, unit] =
+    /^(.*?ln -sfT[^\n]*)\n(.*?)# Written by n3xd, so that only root/s.exec(
+      await readFile(join(directory, 'loaded'), 'utf8'),
+    ) ?? [];
+  t.match(setBooted, `booted" "${booted}"`);
+  t.match(unit, `"${booted}/bin/microvm-run"`);
+  t.equal(await layout.readLink('web', 'booted'), booted);
+  const afterwards = await readFile(join(directory, 'units/microvm@web.service.d/50-n3x.conf'), 'utf8');
+  t.match(afterwards, 'web/current/bin/microvm-run');
 });

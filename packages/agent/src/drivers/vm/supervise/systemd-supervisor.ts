@@ -72,6 +72,8 @@ export class SystemdSupervisor implements Supervisor {
   readonly #exec: Exec;
   readonly #runtimeUnits: string;
   readonly #starting = new Set<string>();
+  /** While a receiver starts: the runner that its switched guest has booted. Every other start uses `current`. */
+  readonly #earlierRunners = new Map<string, string>();
   /** Whether runners notify systemd, by store path. */
   readonly #notifying = new NotifyingRunners();
 
@@ -90,6 +92,7 @@ export class SystemdSupervisor implements Supervisor {
   async start(name: string, runner: string, cause: StartCause): Promise<void> {
     this.#starting.add(name);
     try {
+      if (runner !== (await this.#layout.readLink(name, 'current'))) this.#earlierRunners.set(name, runner);
       // Before any of its processes can run.
       if (cause.fenced) await this.#fence.listUnit(unitOf(name));
       else await this.#fence.unlistUnit(unitOf(name));
@@ -113,7 +116,7 @@ export class SystemdSupervisor implements Supervisor {
       // A unit that failed too often refuses to start.
       await this.#systemctl(['reset-failed', unitOf(name)]);
       const started = await this.#systemctl(['start', '--no-block', unitOf(name)]);
-      const why = started.code === 0 ? await this.#waitStarted(name, conditionAt) : started.stderr.trim();
+      const why = started.code === 0 ? await this.#waitStarted(name, runner, conditionAt) : started.stderr.trim();
       if (why !== undefined) {
         await this.#systemctl(['stop', '--no-block', unitOf(name)]);
         // It stays registered with the fencing watchdog, because some of its processes may still be ending.
@@ -122,6 +125,8 @@ export class SystemdSupervisor implements Supervisor {
       }
     } finally {
       this.#starting.delete(name);
+      // A start by hand must boot the newest build.
+      if (this.#earlierRunners.delete(name)) await this.#changeUnit(name, cause);
     }
   }
 
@@ -325,11 +330,14 @@ export class SystemdSupervisor implements Supervisor {
     // start.
     const gate = fenced ? this.#fence.gate : undefined;
     try {
-      const command = withConsole(this.#layout.directory(name), this.#layout.path(name, 'current/bin/microvm-run'));
+      const runner = this.#earlierRunners.get(name);
+      const program = `${runner ?? this.#layout.path(name, 'current')}/bin/microvm-run`;
+      const command = withConsole(this.#layout.directory(name), program);
       const shutdown = this.#layout.path(name, 'booted/bin/microvm-shutdown');
       // Until the notification comes, systemd would kill the guest at a shutdown of the host, without `ExecStop=`.
       const notifies = notified === true && (await this.#notifies(name));
-      const start = { gate, command, shutdown, stopSeconds, notifies, environment: this.#options.environment?.() };
+      const environment = this.#options.environment?.();
+      const start = { gate, command, runner, shutdown, stopSeconds, notifies, environment };
       if (!(await changeUnit(this.#runtimeUnits, unitOf(name), start))) return undefined;
       const { code, stderr, spawnError } = await this.#systemctl(['daemon-reload']);
       if (code === 0) return undefined;
@@ -395,7 +403,7 @@ export class SystemdSupervisor implements Supervisor {
   }
 
   /** Why the unit does not start. Undefined once its process runs. */
-  async #waitStarted(name: string, checkedBefore: string): Promise<string | undefined> {
+  async #waitStarted(name: string, runner: string, checkedBefore: string): Promise<string | undefined> {
     let last: UnitState | undefined;
     // A result from before this start says nothing about it. systemd forgets a unit that has failed before and loads it
     // again. Until its turn comes, its conditions count as unmet and were never checked.
@@ -415,8 +423,7 @@ export class SystemdSupervisor implements Supervisor {
       const claim = await this.#layout.claim(name);
       if (claim.kind === 'managed') await this.#adopt(name, last, claim.marker);
       // The units create this link themselves, but n3x must root it.
-      const runner = await this.#layout.readLink(name, 'current');
-      if (runner !== undefined) await this.#layout.setLink(name, 'booted', runner);
+      await this.#layout.setLink(name, 'booted', runner);
       return undefined;
     }
     if (!started) return `no process within ${START_MS / 1000} s`;

@@ -42,6 +42,8 @@ export interface UnitStart {
   readonly gate?: readonly string[] | undefined;
   /** The command to run instead of microvm.nix's own. */
   readonly command?: readonly string[];
+  /** The runner to boot, if it is not `current`. */
+  readonly runner?: string | undefined;
   /** The runner's program that asks its guest to shut down. */
   readonly shutdown?: string;
   /** The time that its guest may take to shut down. */
@@ -70,12 +72,16 @@ function textOf({ gate, command, shutdown, stopSeconds = 0, notifies, environmen
  * Root runs scripts below `booted`, so the VMs' user must not own that link. microvm.nix's unit makes it as that user,
  * and its name is free for a moment.
  */
-const SET_BOOTED = `# Written by n3xd, so that only root can change the link.
+function setBootedText({ runner }: UnitStart): string {
+  const target = runner === undefined ? '"$(readlink current)"' : '"$0"';
+  const script = `PATH=$PATH:/run/current-system/sw/bin; ln -sfT ${target} booted`;
+  return `# Written by n3xd, so that only root can change the link.
 [Service]
 User=root
 ExecStart=
-ExecStart=${commandLine(['/bin/sh', '-c', 'PATH=$PATH:/run/current-system/sw/bin; ln -sfT "$(readlink current)" booted'])}
+ExecStart=${commandLine(['/bin/sh', '-c', script, ...(runner === undefined ? [] : [runner])])}
 `;
+}
 
 function setBootedOf(unit: string): string {
   return unit.replace('microvm@', 'microvm-set-booted@');
@@ -84,7 +90,7 @@ function setBootedOf(unit: string): string {
 /** Writes the drop-ins if needed. Returns whether systemd must reload its units. Rejects with the system's error. */
 export async function changeUnit(units: string, unit: string, start: UnitStart): Promise<boolean> {
   const isChanged = await writeDropIn(units, unit, textOf(start));
-  return (await writeDropIn(units, setBootedOf(unit), SET_BOOTED)) || isChanged;
+  return (await writeDropIn(units, setBootedOf(unit), setBootedText(start))) || isChanged;
 }
 
 async function writeDropIn(units: string, unit: string, text: string): Promise<boolean> {

@@ -2,6 +2,7 @@
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { UNITS_FUNCTIONS } from '@n3x/core/guest/boot-problems';
 import { FAILED_UNITS_MAX, UNIT_NAME } from '@n3x/core/model/console-signs';
+import { patienceSeconds } from '@n3x/core/model/switching';
 import type { ObservedSwitch } from '@n3x/core/ports/switch';
 import { scriptText } from '../../../base/inline-script.ts';
 import { pause } from '../../../base/waiting.ts';
@@ -28,7 +29,7 @@ const MODULE = "import n3x's nixosModules.guest-switch into a guest from your ow
 export class CannotSwitch extends Error {}
 
 /** What a guest has noted about a switch. */
-export interface GuestLog extends Pick<ObservedSwitch, 'problem' | 'units'> {
+export interface GuestLog extends Pick<ObservedSwitch, 'problem' | 'units' | 'skipped'> {
   readonly phase: 'interrupted' | 'activating' | 'refused' | 'trial' | 'kept' | 'reverted';
 }
 
@@ -45,7 +46,9 @@ export function readLog(text: string): GuestLog {
   if (!has('ended')) return { phase: has('armed') ? 'activating' : 'interrupted' };
   const failedBefore = unitsAfter('old').slice(0, FAILED_UNITS_MAX);
   const failed = [...unitsAfter('new'), ...failedBefore].slice(0, FAILED_UNITS_MAX);
-  return { phase: has('kept') ? 'kept' : 'trial', units: { failed, failedBefore }, problem: textAfter('problem') };
+  const skipped = unitsAfter('skipped').slice(0, FAILED_UNITS_MAX);
+  const phase = has('kept') ? 'kept' : 'trial';
+  return { phase, units: { failed, failedBefore }, skipped, problem: textAfter('problem') };
 }
 
 /** A frozen guest refuses most commands, which must not pass for a missing file or a blocked command. */
@@ -73,7 +76,7 @@ export class GuestSide {
     const file = `${HERE}/${this.#id}.sh`;
     const said = await this.#run(`PATH=/run/booted-system/sw/bin:$PATH
 mkdir -p -m 700 ${HERE} && cat >${file} <<'N3X_END' || exit
-here=${HERE} id=${this.#id} to=${to} seconds=${seconds} units_max=${FAILED_UNITS_MAX}
+here=${HERE} id=${this.#id} to=${to} seconds=${seconds} patience=${patienceSeconds(seconds)} units_max=${FAILED_UNITS_MAX}
 ${SCRIPT}
 N3X_END
 exec /bin/sh ${file} prepare <<'N3X_END'

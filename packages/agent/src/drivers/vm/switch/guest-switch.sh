@@ -4,6 +4,7 @@
 #   id        the name of this one
 #   to        the new system
 #   seconds   the time after which the guest goes back
+#   patience  the seconds for which the activation waits for units that had failed before
 #
 #   prepare    reads store paths, and prints the room for more and those that the guest lacks
 #   begin      arms the timer, and starts `run`. Both are services, because the switch may restart the agent
@@ -16,7 +17,8 @@
 #   refused TEXT           nothing was activated
 #   old UNITS, new UNITS   the failed units that had failed before, and the others
 #   problem TEXT           what else went wrong in the activation
-#   ended                  these three are complete
+#   skipped UNITS          the changed units that NixOS does not restart
+#   ended                  these four are complete
 #   kept, reverted         the decision, which is made under the lock
 #
 # A switch that replaces an unconfirmed one has the same way back. So `good`, the last kept system, and `failed`, its failed
@@ -25,7 +27,7 @@
 # The booted system is the only one that no switch takes away.
 export PATH=/run/booted-system/sw/bin:/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C
 current=/run/current-system booted=/run/booted-system
-log=$here/$id.log
+log=$here/$id.log skipped=$here/skipped
 
 say() { printf '%s\n' "$*" >>"$log"; }
 has() { grep -qx "$1" "$log" 2>/dev/null; }
@@ -121,8 +123,25 @@ check() {
     refuse 'a pre-switch check of NixOS has failed: see `journalctl -t n3x-switch` in the guest'
 }
 
+# The activation starts failed units again, and waits for them. One that is slow to fail must not use up the time of each switch.
+# It goes on starting without its job.
+stop_waiting_for_failed() {
+  pause=$patience
+  while sleep "$pause"; do
+    systemctl list-jobs --no-legend --plain | while read -r job unit kind _; do
+      [ "$kind" != start ] || ! grep -qxF -e "$unit" "$here/failed" || systemctl cancel "$job"
+    done
+    pause=2
+  done
+}
+
 switch_to() {
+  : >"$skipped"
+  stop_waiting_for_failed &
+  waiter=$!
   activate env NIXOS_NO_CHECK=1 "$1/bin/switch-to-configuration" test
+  kill $waiter
+  wait $waiter 2>/dev/null
   activated=$(date +%s)
   echo "$activated" >"$here/activated"
 }
@@ -164,6 +183,7 @@ run() {
   say old "$(echo "$now" | grep -xF -f "$here/failed" | head -n "$units_max" | paste -sd ' ')"
   say new "$(echo "$now" | grep -vxF -f "$here/failed" | head -n "$units_max" | paste -sd ' ')"
   [ -z "$failures" ] || say problem "the activation failed with code $code: $failures"
+  say skipped "$(tr -d , <"$skipped" | cut -d ' ' -f "1-$units_max")"
   say ended
 }
 

@@ -113,7 +113,12 @@ t.test("a refusal by qemu-img has that program's reason", async (t) => {
 
 t.test('size, room and the signal end the work', async (t) => {
   const over = { reason: 'OverLimit', retriable: false };
-  await fails(t, await prepared(t, 'qemu-img create -f qcow2 in 1P'), { ...over, message: /1024.*T.*64M/ }, '1 PiB');
+  await fails(
+    t,
+    await prepared(t, 'qemu-img create -f qcow2 in 1P'),
+    { ...over, message: /1024.0 TiB.*64.0 MiB/ },
+    '1 PiB',
+  );
   const checkRoom = () => Promise.reject(new DriverFailure('DiskFull', 'no room', true));
   await fails(t, await prepared(t, 'cp disk in', { limitBytes: MIB }), over, 'raw');
   for (const script of ['gzip <disk >in', 'zstd <disk >in', to('vdi')]) {
