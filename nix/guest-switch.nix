@@ -10,6 +10,8 @@
         bus = if builtins.elem machine [ "microvm" "virt" ] then "device" else "pci";
       in
       {
+        # A generated guest may import this module too, and must get it only once.
+        key = "n3x-agent";
         microvm.qemu.extraArgs = [
           "-chardev"
           "socket,id=n3x-agent,path=n3x-agent.sock,server=on,wait=off"
@@ -59,6 +61,7 @@
     (
       # Tells the host which units have failed.
       {
+        key = "n3x-units";
         systemd.services.n3x-units = {
           description = "n3x: reports failed units";
           wantedBy = [ "basic.target" ];
@@ -71,13 +74,14 @@
           serviceConfig.RestartSec = 15;
           preStart = "echo 'n3x: failed units: not known yet' >/dev/console";
           script = ''
+            named_units() { grep -Ev '^([0-9a-f]{64}[-.]|run-(u|r|p[0-9]+-i)[0-9a-f]+[.])' || true; }
             units_in() {
-              systemctl list-units --state="$1" --plain --full --no-legend | while read -r unit _; do
+              systemctl list-units --state="$1" --plain --full --no-legend | named_units | while read -r unit _; do
                 [ "$(systemctl show --property=Result --value -- "$unit")" = success ] || printf '%s\n' "$unit"
               done
             }
             failures_since() {
-              journalctl --quiet --boot --since="@$1" --output=cat --output-fields=UNIT _PID=1 MESSAGE_ID=d9b373ed55a64feb8242e02dbe79a49c || true
+              journalctl --quiet --boot --since="@$1" --output=cat --output-fields=UNIT _PID=1 MESSAGE_ID=d9b373ed55a64feb8242e02dbe79a49c | named_units
             }
             failed_since() {
               { units_in failed,auto-restart; failures_since "$1" | sort | uniq -d; } | sort -u

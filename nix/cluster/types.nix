@@ -9,12 +9,23 @@ let
   # A single value is a list of one, so it merges with the lists of other modules.
   listOrOne = one: item: described "list of ${item.description}" (types.coercedTo one lib.singleton (types.listOf item));
   size = "[0-9]+(\\.[0-9]+)? *([MGTmgt][Ii]?[Bb]?)?";
+  # The module system would print a whole input in its error, which does not end for nixpkgs.
+  string = lib.mkOptionType {
+    inherit (types.str) name description descriptionClass;
+    check = value: lib.isString value || value ? outPath;
+    merge =
+      path: definitions:
+      if lib.all ({ value, ... }: lib.isString value) definitions then
+        types.str.merge path definitions
+      else
+        throw "The option `${lib.showOption path}' takes a text, and no input or package: for the flake's own input of that name, leave it out";
+  };
   word = types.either types.str types.ints.unsigned;
   content = described "text, or a path to read it from" (types.coercedTo types.path builtins.readFile types.str);
 
   plain = {
     inherit (types) bool int;
-    string = types.str;
+    inherit string;
     strings = listOrOne types.str types.str;
     words = types.either word (types.listOf word);
     size = orNumber size "size, such as 512, \"512M\" or \"4G\"";

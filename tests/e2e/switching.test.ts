@@ -61,6 +61,11 @@ await t.test('a switch changes one service, and a connection to another stays', 
   t.ok(await echoes('a'));
   t.match((await update({ version: '2' }, '--dry-run')).stdout, /rebuilds and restarts/, 'only with the flag');
   t.match((await update({ version: '2' }, '--switch --dry-run')).stdout, /rebuilds and switches in place/);
+  // Like the first health check of a container, this unit fails during the switch.
+  await inGuest(
+    await web(),
+    `systemd-run --unit=${'c'.repeat(64)}-1f sh -c 'until grep -q 2 /run/app/version; do sleep 1; done; false'`,
+  );
   const done = await update({ version: '2' }, '--switch --wait --timeout 10m');
   t.equal(done.code, 0, done.stderr);
   t.same(await guestNow(), { version: '2', boot });
@@ -103,7 +108,7 @@ await t.test('a newly failed unit takes the update back, and so does a user', as
 await t.test(
   'a unit that is slow to fail again fails no update, and a service that NixOS leaves alone is named',
   async (t) => {
-    await ok('vm update web --ready-timeout 90s');
+    await ok('vm update web --ready-timeout 40s');
     await inGuest(await settled(), ': >/run/slow');
     const done = await update({ version: 'later', restarts: false });
     t.equal(done.code, 0, done.stderr);
@@ -116,7 +121,6 @@ await t.test(
 );
 
 await t.test('the guest goes back by itself when n3xd is killed halfway', async (t) => {
-  await ok('vm update web --ready-timeout 40s');
   const vm = await settled();
   const host = hostOf(vm);
   const record = join(host.stateDirectory, 'web/guest-switch.json');

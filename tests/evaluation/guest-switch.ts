@@ -69,6 +69,8 @@ function switchItem([name, system]: [string, string]): Item {
           booted.packages.some((one) => one.startsWith(tool)),
           `the guest lacks ${tool}`,
         );
+      if (name === 'generated')
+        equal((await evaluate('n3x.nixosModules.guest-switch')).runner, booted.runner, 'the module doubles the agent');
       const next = await evaluate(SERVICE);
       notEqual(next.system, booted.system);
       equal(next.mustStay, booted.mustStay);

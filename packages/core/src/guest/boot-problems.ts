@@ -23,14 +23,16 @@ const FAILURE_MESSAGE = 'd9b373ed55a64feb8242e02dbe79a49c';
 /**
  * Shell functions that print units, a line each. For `failed_since SECONDS`, a service that waits for its restart after an error,
  * or has failed again and again since then, counts too, because it may never reach the state `failed`.
+ * Podman's health checks and `systemd-run` make up a new name each time, so their units say nothing about an update.
  */
-export const UNITS_FUNCTIONS = `units_in() {
-  systemctl list-units --state="$1" --plain --full --no-legend | while read -r unit _; do
+export const UNITS_FUNCTIONS = `named_units() { grep -Ev '^([0-9a-f]{64}[-.]|run-(u|r|p[0-9]+-i)[0-9a-f]+[.])' || true; }
+units_in() {
+  systemctl list-units --state="$1" --plain --full --no-legend | named_units | while read -r unit _; do
     [ "$(systemctl show --property=Result --value -- "$unit")" = success ] || printf '%s\\n' "$unit"
   done
 }
 failures_since() {
-  journalctl --quiet --boot --since="@$1" --output=cat --output-fields=UNIT _PID=1 MESSAGE_ID=${FAILURE_MESSAGE} || true
+  journalctl --quiet --boot --since="@$1" --output=cat --output-fields=UNIT _PID=1 MESSAGE_ID=${FAILURE_MESSAGE} | named_units
 }
 failed_since() {
   { units_in failed,auto-restart; failures_since "$1" | sort | uniq -d; } | sort -u
@@ -60,6 +62,7 @@ done`;
 /** The console is the only channel to the host that all hypervisors have. */
 export const UNITS_MODULE = `# Tells the host which units have failed.
 {
+  key = "n3x-units";
   systemd.services.n3x-units = {
     description = "n3x: reports failed units";
     wantedBy = [ "basic.target" ];

@@ -45,3 +45,8 @@ t.test('any other difference needs a reboot, and is named', async (t) => {
   t.equal(why({ tap: 'down' }), 'its machine has changed, in bin/tap-up of its runner');
   t.equal(systemToSwitchTo(runner({}), { 'bin/microvm-run': 'exec qemu' }), 'its runner names no NixOS system');
 });
+
+t.test('a runner of another hypervisor names that', async (t) => {
+  const files = { 'share/microvm/hypervisor': 'cloud-hypervisor\n' };
+  t.equal(systemToSwitchTo(files, files), 'it runs on cloud-hypervisor, which has no port for a guest agent');
+});

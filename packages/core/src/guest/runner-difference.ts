@@ -2,6 +2,7 @@
  * Whether a guest that has booted one runner can run the system of another. A switch changes nothing outside of the guest, so the
  * runners may differ only in where they find that system (microvm.nix: nixos-modules/microvm/system.nix and store-disk.nix).
  */
+import { withoutAgentText } from '../model/switching.ts';
 
 /** The text of each file in a runner, by its path. */
 export type RunnerFiles = Readonly<Record<string, string>>;
@@ -35,6 +36,8 @@ function withoutSystem(text = ''): string {
 
 /** The system of `next`, or why the guest needs a reboot for it, as a text to follow "because". */
 export function systemToSwitchTo(booted: RunnerFiles, next: RunnerFiles): RunnerSystem | string {
+  const hypervisor = next['share/microvm/hypervisor']?.trim() ?? 'qemu';
+  if (hypervisor !== 'qemu') return withoutAgentText(hypervisor);
   const run = next[RUN] ?? '';
   const system = [...run.matchAll(INIT)].at(-1)?.[1];
   if (system === undefined) return 'its runner names no NixOS system';

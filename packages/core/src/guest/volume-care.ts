@@ -62,6 +62,8 @@ let
   bus = if builtins.elem machine [ "microvm" "virt" ] then "device" else "pci";
 in
 {
+  # A generated guest may import this module too, and must get it only once.
+  key = "n3x-agent";
   microvm.qemu.extraArgs = [
     "-chardev"
     "socket,id=n3x-agent,path=n3x-agent.sock,server=on,wait=off"

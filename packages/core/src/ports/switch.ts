@@ -10,13 +10,19 @@ interface OfSwitch {
   readonly attempt: number;
 }
 
+/** The guest goes back to the last system that it has kept `timerSeconds` after the activation has ended or used up its time. */
+export interface SwitchTimes {
+  readonly activationSeconds: number;
+  readonly timerSeconds: number;
+}
+
 /** An action of a switch. Neither waits for the guest, or does anything without a process: {@link ObservedSwitch} has the result. */
 export type SwitchAction =
   /**
-   * Begin to switch the guest to the system of `current`, in place of any earlier switch. `timerSeconds` after its activation has
-   * begun, the guest goes back to the last system that it has kept. `probes` are asked once the activation has ended.
+   * Begin to switch the guest to the system of `current`, in place of any earlier switch. `probes` are asked once the activation
+   * has ended.
    */
-  | (OfSwitch & { readonly type: 'switch'; readonly timerSeconds: number; readonly probes: readonly Probe[] })
+  | (OfSwitch & { readonly type: 'switch'; readonly probes: readonly Probe[] } & SwitchTimes)
   /** Record that this switch may stay. The driver then cancels the guest's timer, also after a restart of the daemon. */
   | (OfSwitch & { readonly type: 'keep' });
 
@@ -46,7 +52,7 @@ export interface ObservedSwitch {
   readonly generation: number;
   readonly attempt: number;
   readonly phase: SwitchPhase;
-  /** When it began, when its activation began, or when it was approved: the last of these, on the boot clock. */
+  /** When it began, when its activation began, when the daemon saw that end, or when it was approved: the last of these, on the boot clock. */
   readonly sinceMs: number;
   /** The last runner before it that the guest has kept. Absent if there is only the booted one. */
   readonly keptRunner?: string | undefined;

@@ -1,7 +1,7 @@
 /** The NixOS system inside a simulated guest, and the switches that change it. A guest's part goes on without a daemon. */
 import type { Random } from '@n3x/core/base/random';
 import type { DriverOutcome } from '@n3x/core/ports/driver';
-import type { ObservedSwitch, SwitchAction } from '@n3x/core/ports/switch';
+import type { ObservedSwitch, SwitchAction, SwitchTimes } from '@n3x/core/ports/switch';
 import { failedUnitsIn, type GuestSystem, guestSystemOf, type MicroVm } from './micro-vm.ts';
 import type { SimulatedHost } from './simulated-host.ts';
 import type { World } from './world.ts';
@@ -61,7 +61,7 @@ export class SimulatedSwitches {
         sinceMs: host.clock.nowMs,
         keptRunner,
       };
-      this.#asDaemon(host, vm, SEND_MS, (sent) => this.#begin(host, vm, sent, action.timerSeconds));
+      this.#asDaemon(host, vm, SEND_MS, (sent) => this.#begin(host, vm, sent, action));
     }
     return { ok: true };
   }
@@ -96,7 +96,7 @@ export class SimulatedSwitches {
     this.#onPhase(host, vm);
   }
 
-  #begin(host: SimulatedHost, vm: MicroVm, last: ObservedSwitch, timerSeconds: number): void {
+  #begin(host: SimulatedHost, vm: MicroVm, last: ObservedSwitch, times: SwitchTimes): void {
     const { runner } = last;
     if (!maySwitch(vm.bootedRunner, runner)) {
       this.#show(host, vm, { ...last, phase: 'refused', problem: 'its kernel has changed' });
@@ -105,13 +105,15 @@ export class SimulatedSwitches {
     const guest = guestSystemOf(vm);
     const trial: GuestSystem['trial'] = { phase: 'activating' };
     guest.trial = trial;
-    if (!runner.endsWith('/hang')) {
-      this.#inGuest(vm, 1 + this.#random.below(ACTIVATE_MS), trial, () => {
+    const hangs = runner.endsWith('/hang');
+    const activationMs = hangs ? times.activationSeconds * 1000 : 1 + this.#random.below(ACTIVATE_MS);
+    if (!hangs) {
+      this.#inGuest(vm, activationMs, trial, () => {
         if (trial.phase === 'activating') Object.assign(guest, { runner });
         if (trial.phase === 'activating') trial.phase = 'trial';
       });
     }
-    this.#inGuest(vm, timerSeconds * 1000, trial, () => {
+    this.#inGuest(vm, activationMs + times.timerSeconds * 1000, trial, () => {
       if (trial.phase === 'kept') return;
       trial.phase = 'reverted';
       guest.runner = guest.good;
@@ -132,7 +134,11 @@ export class SimulatedSwitches {
       }
       const units = { failed: failedUnitsIn(vm.name, runner), failedBefore: failedUnitsIn(vm.name, good) };
       if (trial.phase === 'activating' || trial.phase === 'trial') this.#follow(host, vm);
-      this.#show(host, vm, { ...last, phase: trial.phase, ...(trial.phase === 'trial' && { units }) });
+      this.#show(host, vm, {
+        ...last,
+        phase: trial.phase,
+        ...(trial.phase === 'trial' && { units, sinceMs: host.clock.nowMs }),
+      });
     });
   }
 }

@@ -97,7 +97,7 @@ t.test('probes and an activation have the time of a boot, and all of it again af
   t.equal(host.vm().revision?.restores, undefined);
   host.nowMs += 1000;
   host.settle();
-  t.equal(host.vm().revisions?.at(-1)?.message, 'not ready 100 s after its switch began: connection refused');
+  t.equal(host.vm().revisions?.at(-1)?.message, 'not ready 100 s after its switch: connection refused');
 });
 
 t.test('a new daemon asks the guest before it judges', async (t) => {
@@ -169,6 +169,19 @@ t.test('a guest that cannot switch reboots, and its VM says why', async (t) => {
   );
   t.equal(causeAfter(after({ ready: false })), 'its guest was not ready');
   t.equal(causeAfter(after({ runState: 'paused' })), 'its guest stood still (paused)');
+});
+
+t.test('an activation gets more time than the probes', async (t) => {
+  const host = inSwitch({ readyTimeoutSeconds: 100 });
+  host.nowMs += 499_000;
+  t.same(host.settle(), []);
+  t.equal(host.vm().revision?.restores, undefined);
+  host.nowMs += 1000;
+  host.settle();
+  t.match(
+    host.vm().revisions?.at(-1)?.message,
+    /^the activation has not ended within 500 s: .* raise --ready-timeout$/,
+  );
 });
 
 t.test('the history names the changed units that NixOS has not restarted', async (t) => {

@@ -8,7 +8,7 @@ import { lastReady } from '../../machine/vm/revisions.ts';
 import { causesText, rebootCauses } from '../../machine/vm/spec-changes.ts';
 import { healthProbe } from '../../model/care.ts';
 import type { Probe } from '../../model/health.ts';
-import { SWITCHING, switchObstacle, switchSeconds, timerSeconds } from '../../model/switching.ts';
+import { activationSeconds, SWITCHING, switchObstacle, switchSeconds, timerSeconds } from '../../model/switching.ts';
 import { buildGeneration, type Vm } from '../../model/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { ObservedSwitch, SwitchAction } from '../../ports/switch.ts';
@@ -52,7 +52,9 @@ function elapsedMs({ observed, bootMs }: SwitchTurn, { sinceMs }: ObservedSwitch
 
 /** Whether the guest's timer must have fired, unless it was cancelled. */
 function isOverdue(turn: SwitchTurn, last: ObservedSwitch): boolean {
-  return last.phase !== 'unknown' && elapsedMs(turn, last) >= timerSeconds(turn.vm.spec) * 1000 + ANSWER_MS;
+  const { spec } = turn.vm;
+  const seconds = timerSeconds(spec) + (last.phase === 'activating' ? activationSeconds(spec) : 0);
+  return last.phase !== 'unknown' && elapsedMs(turn, last) >= seconds * 1000 + ANSWER_MS;
 }
 
 /** Whether the log lets a guest keep the build of this generation. A failed one stays if there is nothing to go back to. */
@@ -125,6 +127,7 @@ function begin(turn: SwitchTurn, spent: string): Step | undefined {
     uid: vm.uid,
     generation,
     attempt,
+    activationSeconds: activationSeconds(vm.spec),
     timerSeconds: timerSeconds(vm.spec),
     probes: probesOf(turn),
   };
@@ -155,10 +158,14 @@ function judgeTrial(turn: SwitchTurn, last: ObservedSwitch): Step | undefined {
   if (fault !== undefined) return giveUp(turn, fault);
   if (phase === 'trial' && probeSaid === undefined)
     return { ...waiting(turn), ...judged(vm, 'ready', skippedText(last)) };
-  const seconds = switchSeconds(vm.spec);
+  const seconds = phase === 'trial' ? switchSeconds(vm.spec) : activationSeconds(vm.spec);
   if (elapsedMs(turn, last) < seconds * 1000)
     return waiting(turn, probeSaid && `has switched, and waits: ${probeSaid}`);
-  return giveUp(turn, `not ready ${seconds} s after its switch began: ${probeSaid ?? 'the activation has not ended'}`);
+  if (phase === 'trial') return giveUp(turn, `not ready ${seconds} s after its switch: ${probeSaid}`);
+  return giveUp(
+    turn,
+    `the activation has not ended within ${seconds} s: if a service needs longer, raise --ready-timeout`,
+  );
 }
 
 /** The step for a guest that does not run its installed build. Undefined if it must reboot for that. */

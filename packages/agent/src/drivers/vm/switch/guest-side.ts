@@ -2,8 +2,7 @@
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { UNITS_FUNCTIONS } from '@n3x/core/guest/boot-problems';
 import { FAILED_UNITS_MAX, UNIT_NAME } from '@n3x/core/model/console-signs';
-import { patienceSeconds } from '@n3x/core/model/switching';
-import type { ObservedSwitch } from '@n3x/core/ports/switch';
+import type { ObservedSwitch, SwitchTimes } from '@n3x/core/ports/switch';
 import { scriptText } from '../../../base/inline-script.ts';
 import { pause } from '../../../base/waiting.ts';
 import { AgentFailure, type GuestAgent, unlessRefused } from '../../guest-agent/client.ts';
@@ -72,11 +71,15 @@ export class GuestSide {
   }
 
   /** Installs the script. Returns those of the store paths, by name, that the guest lacks, and its room for them in bytes. */
-  async prepare(to: string, seconds: number, names: readonly string[]): Promise<{ missing: string[]; room: number }> {
+  async prepare(
+    to: string,
+    times: SwitchTimes,
+    names: readonly string[],
+  ): Promise<{ missing: string[]; room: number }> {
     const file = `${HERE}/${this.#id}.sh`;
     const said = await this.#run(`PATH=/run/booted-system/sw/bin:$PATH
 mkdir -p -m 700 ${HERE} && cat >${file} <<'N3X_END' || exit
-here=${HERE} id=${this.#id} to=${to} seconds=${seconds} patience=${patienceSeconds(seconds)} units_max=${FAILED_UNITS_MAX}
+here=${HERE} id=${this.#id} to=${to} activation=${times.activationSeconds} seconds=${times.timerSeconds} units_max=${FAILED_UNITS_MAX}
 ${SCRIPT}
 N3X_END
 exec /bin/sh ${file} prepare <<'N3X_END'

@@ -1,10 +1,10 @@
 # Switches a NixOS guest to another system, and takes it back without its host. n3xd writes this file into the guest, after the
 # functions of read-activation.sh and of core's UNITS_FUNCTIONS, and after lines that set:
-#   here      the directory of all switches, in memory
-#   id        the name of this one
-#   to        the new system
-#   seconds   the time after which the guest goes back
-#   patience  the seconds for which the activation waits for units that had failed before
+#   here         the directory of all switches, in memory
+#   id           the name of this one
+#   to           the new system
+#   activation   the seconds that the activation may take
+#   seconds      the further time after which the guest goes back
 #
 #   prepare    reads store paths, and prints the room for more and those that the guest lacks
 #   begin      arms the timer, and starts `run`. Both are services, because the switch may restart the agent
@@ -126,7 +126,7 @@ check() {
 # The activation starts failed units again, and waits for them. One that is slow to fail must not use up the time of each switch.
 # It goes on starting without its job.
 stop_waiting_for_failed() {
-  pause=$patience
+  pause=$((activation / 5))
   while sleep "$pause"; do
     systemctl list-jobs --no-legend --plain | while read -r job unit kind _; do
       [ "$kind" != start ] || ! grep -qxF -e "$unit" "$here/failed" || systemctl cancel "$job"
@@ -188,6 +188,8 @@ run() {
 }
 
 timer() {
+  left=$activation
+  until has ended || [ $left -le 0 ]; do sleep 2 && left=$((left - 2)) || exit; done
   sleep "$seconds"
   lock
   ! has kept || exit 0

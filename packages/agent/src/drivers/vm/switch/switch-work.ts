@@ -6,6 +6,7 @@ import { type RunnerSystem, systemToSwitchTo } from '@n3x/core/guest/runner-diff
 import type { Probe } from '@n3x/core/model/health';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import type { SwitchTimes } from '@n3x/core/ports/switch';
 import { readProcess } from '../../../base/process-identity.ts';
 import type { Slots } from '../../../base/slots.ts';
 import { pause } from '../../../base/waiting.ts';
@@ -65,23 +66,19 @@ async function systemOf({ layout }: SwitchContext, { guest, record }: OpenSwitch
   throw new CannotSwitch(`its host keeps ${SWITCHED_MAX} systems for it since its boot`);
 }
 
-async function sendSystem(context: SwitchContext, open: OpenSwitch, seconds: number, packing: Slots): Promise<void> {
+async function sendSystem(context: SwitchContext, open: OpenSwitch, times: SwitchTimes, packing: Slots): Promise<void> {
   const { guest, record } = open;
   const signal = AbortSignal.any([open.signal, AbortSignal.timeout(SEND_MS)]);
   const side = new GuestSide(guest, record.id, signal);
   const { system, storeDisk } = await systemOf(context, open);
   // A system arrives last of its paths, or with the disk. So the way back needs no closure, which may take long to find.
-  const { missing: lacksSystem } = await side.prepare(
-    system,
-    seconds,
-    storeDisk === undefined ? [] : [basename(system)],
-  );
+  const { missing: lacksSystem } = await side.prepare(system, times, storeDisk === undefined ? [] : [basename(system)]);
   if (storeDisk === undefined || lacksSystem.length === 0) return;
   const directory = context.layout.directory(guest.name);
   await packing.run(async () => {
     try {
       const closure = await findClosure(context.nix(), directory, { system, storeDisk }, signal);
-      const { missing, room } = await side.prepare(system, seconds, closure.names);
+      const { missing, room } = await side.prepare(system, times, closure.names);
       const paths = { ...closure, names: missing };
       const bytes = await sizeOf(paths, signal);
       if (bytes > room) {
@@ -101,11 +98,11 @@ async function sendSystem(context: SwitchContext, open: OpenSwitch, seconds: num
 export async function beginSwitch(
   context: SwitchContext,
   open: OpenSwitch,
-  timerSeconds: number,
+  times: SwitchTimes,
   packing: Slots,
 ): Promise<boolean> {
   try {
-    await sendSystem(context, open, timerSeconds, packing);
+    await sendSystem(context, open, times, packing);
     // The record comes first, so that the next daemon asks the guest.
     await open.note({ phase: 'activating', sinceMs: context.layout.markerMs() });
     open.show({ phase: 'activating' });
@@ -131,6 +128,7 @@ async function showTrial(context: SwitchContext, open: OpenSwitch, log: GuestLog
   const known = open.progress?.phase === 'trial' ? open.progress : undefined;
   if (known !== undefined && known.probeSaid === undefined) return;
   const said = await firstFailure(context, open);
+  if (known === undefined) await open.note({ sinceMs: context.layout.markerMs() });
   open.show({ ...(known ?? log), phase: 'trial', probeSaid: said && (known?.probeSaid ?? said) });
 }
 

@@ -66,7 +66,7 @@ export class Switches {
           : undefined;
       const runner = await layout.readLink(guest.name, 'current');
       if (isSame || runner === undefined) return;
-      const { generation, attempt, probes, timerSeconds } = action;
+      const { generation, attempt, probes } = action;
       const next = await this.#replace(
         guest,
         { runner, generation, attempt, probes, keptRunner: lastKept(record) },
@@ -75,8 +75,7 @@ export class Switches {
       this.#work(next, { phase: 'sending' }, async ({ beginSwitch, followSwitch }, open) => {
         // Both would use the same folders.
         await known.work;
-        if (await beginSwitch(this.#context, open, timerSeconds, this.#packing))
-          await followSwitch(this.#context, open);
+        if (await beginSwitch(this.#context, open, action, this.#packing)) await followSwitch(this.#context, open);
       });
     });
   }
