@@ -44,7 +44,7 @@ t.test('new VMs and sets', async (t) => {
     ['NoSerialLogin', own()],
     ['UserDataDoubtful', own({ userData: '#cloud-config\na: 1\na: 2' })],
     ['SmallRootDisk', { source: { kind: 'inline', volumes: [{ name: 'root', sizeMib: 20, mountPoint: '/' }] } }],
-    ['NoLiveMove', { source: { kind: 'inline', interfaces: [{ type: 'user' }] } }],
+    ['NoLiveMove', { source: { kind: 'inline', interfaces: [{ type: 'user' }] }, failover: 'restart' }],
     ['GraceUnused', { ...PLAIN, failover: 'stay', hostLossGraceSeconds: 60 }],
     ['SecretExposed', { source: { kind: 'flake', ref: 'git+https://me:sesame@localhost/vms', attribute: 'a' } }],
   ] as const) {

@@ -61,6 +61,7 @@ export class Context {
   readonly timeoutMs: number | undefined;
   readonly #namedProject: string | undefined;
   readonly #clients: ApiClient[] = [];
+  readonly #said = new Set<string>();
   #client: ApiClient | undefined;
   #lastTrace: string | undefined;
   #chosen: Target | undefined;
@@ -242,9 +243,13 @@ export class Context {
     this.warn((this.quiet ? messagesOf(answer, 'warning') : (answer.notes ?? [])).map(printable));
   }
 
-  /** Writes notes that matter even with `--quiet`. Programs find them in the document. */
+  /** Writes notes that matter even with `--quiet`. Each is said once. Programs find them in the document. */
   warn(notes: readonly string[]): void {
-    if (!this.structured) for (const text of notes) this.note(`note: ${text}`);
+    if (this.structured) return;
+    for (const text of notes) {
+      if (!this.#said.has(text)) this.note(`note: ${text}`);
+      this.#said.add(text);
+    }
   }
 
   /**

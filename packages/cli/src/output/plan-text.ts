@@ -1,5 +1,7 @@
 /** The plan of an apply, for people. */
 import type { Planned, PlanView } from '@n3x/core/api/collection-routes';
+import { firstFew } from '@n3x/core/base/first-few';
+import { messagesOf } from '@n3x/core/model/note';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint, Tone } from '../terminal/terminal.ts';
 
@@ -12,6 +14,9 @@ const ACTIONS: Readonly<Record<Planned['action'], readonly [sign: string, tone: 
   refuse: ['!', 'bad', 'refused', 'refused'],
   none: [' ', 'faint', 'unchanged', 'unchanged'],
 };
+
+/** Objects that a shared hint names. */
+const NAMED_MAX = 5;
 
 function valueText(value: unknown): string {
   return value === null || value === undefined ? '(none)' : JSON.stringify(value);
@@ -48,9 +53,26 @@ function objectText({ kind, name, action, drift, fields, notes, placements }: Pl
   return `${head}${drift ? ' (drift: it was changed since the last apply)' : ''}\n${lines.join('')}`;
 }
 
+/** A hint that several objects share stays only with the first, and names the others. */
+function withHintsOnce(objects: readonly Planned[]): Planned[] {
+  const hints = objects.flatMap((one) => messagesOf(one, 'hint').map((message) => ({ message, one })));
+  const sharers = Map.groupBy(hints, ({ message }) => message);
+  return objects.map((one) => {
+    const notes = one.notes.flatMap((message) => {
+      const all = (sharers.get(message) ?? []).map((hint) => hint.one);
+      if (all.length < 2) return [message];
+      if (all[0] !== one) return [];
+      const others = all.slice(1).map(({ name }) => name);
+      return [`${message} (also for ${firstFew(others, NAMED_MAX)})`];
+    });
+    return { ...one, notes };
+  });
+}
+
 /** Every object that differs from the files. Empty when none does. */
-export function planText({ objects }: PlanView, paint: Paint): string {
-  const text = objects.flatMap((one) => (one.action === 'none' ? [] : objectText(one, paint))).join('');
+export function planText({ objects }: Pick<PlanView, 'objects'>, paint: Paint): string {
+  const shown = withHintsOnce(objects.filter(({ action }) => action !== 'none'));
+  const text = shown.map((one) => objectText(one, paint)).join('');
   return text === '' ? '' : `${text}\n`;
 }
 

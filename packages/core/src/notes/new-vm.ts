@@ -95,7 +95,10 @@ export function newVmNotes(state: ClusterState, name: string, spec: VmSpec): Not
   const notes = [...emptyVolumes(state, name, source.volumes), ...source.volumes.flatMap(smallDiskNotes)];
   if (source.boot !== undefined) notes.push(...ofOwnSystem(state, name, spec, source, source.boot));
   notes.push(...specNotes(state, spec), ...startOrderNotes(state, name, spec));
-  const obstacle = whyNeverLive(state, spec);
+  // User networking is the default, so it is worth a note only to somebody who has asked for high availability.
+  const wantsUptime = spec.failover === 'restart' || spec.maxLossSeconds !== undefined;
+  const chosen = source.interfaces.filter(({ type }) => wantsUptime || type !== 'user');
+  const obstacle = whyNeverLive(state, { ...spec, source: { ...source, interfaces: chosen } });
   if (obstacle !== undefined)
     notes.push({ code: 'NoLiveMove', message: `${name} cannot migrate live, because ${obstacle}` });
   return notes;

@@ -12,10 +12,11 @@ import { followNotes } from './followed.ts';
 import { imageNotes } from './image.ts';
 import { networkNotes } from './network.ts';
 import { newMemberNotes, newVmNotes } from './new-vm.ts';
+import { newsAmong } from './once.ts';
 import { fixedFlakeNotes } from './own-flake.ts';
 import { projectNotes } from './project.ts';
 import { replacedNetworkLists } from './replaced-lists.ts';
-import { specNotes } from './spec.ts';
+import { changedSpecNotes } from './spec.ts';
 import { emptyMemberNotes } from './successors.ts';
 import { changeNotes, grownVolumeNotes, specOf } from './vm-change.ts';
 
@@ -26,7 +27,13 @@ function guestNotes(state: ClusterState, before: Vm | VmSet | undefined, after: 
   const grown = grownVolumeNotes(before, after);
   if (!rebuild && same(specOf(before), spec)) return grown;
   const fixed = rebuild && same(specOf(before).source, spec.source) ? fixedFlakeNotes(after.name, spec) : [];
-  return [...fixed, ...changeNotes(state, before, after), ...grown, ...gaps, ...specNotes(state, spec, specOf(before))];
+  return [
+    ...fixed,
+    ...changeNotes(state, before, after),
+    ...grown,
+    ...gaps,
+    ...changedSpecNotes(state, spec, specOf(before)),
+  ];
 }
 
 /** `state` has the change, and `before` is undefined for a new object. `rebuild`: a VM or a set is built again. */
@@ -55,7 +62,8 @@ function notesOfKind(state: ClusterState, before: Declarable | undefined, after:
     case 'project':
       return projectNotes(state, before?.kind === 'project' ? before : undefined, after);
     case 'backupschedule':
-      return scheduleNotes(state, before?.kind === 'backupschedule' ? before : undefined, after);
+      if (before?.kind !== 'backupschedule') return scheduleNotes(state, undefined, after);
+      return newsAmong(scheduleNotes(state, before, after), scheduleNotes(state, before, before));
     case 'backuptarget':
       return before === undefined ? targetNotes(state, after) : [];
     case 'image':

@@ -3,15 +3,17 @@ import { firstFew } from '../base/first-few.ts';
 import { hasPassword, withoutSecrets } from '../base/url-secrets.ts';
 import { inForce } from '../machine/in-force.ts';
 import { portClaims } from '../machine/network/cluster-ports.ts';
+import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { flakeRefs } from '../model/flake-refs.ts';
 import { parseAddress } from '../model/ip.ts';
-import type { Note } from '../model/note.ts';
+import type { Note, NoteCode } from '../model/note.ts';
 import { isPoolInMemory, poolNames } from '../model/pool.ts';
 import { bootOf, type InlineSource, isFenced, type VmSpec } from '../model/vm.ts';
 import { DEFAULT_POOL } from '../model/volume.ts';
 import { hypervisorNotes } from './hypervisor.ts';
 import { maxLossNotes } from './max-loss.ts';
+import { newsAmong } from './once.ts';
 import { flakeSizeNotes } from './own-flake.ts';
 
 const PRIVATE_KEY = /-----BEGIN [A-Z0-9 ]{0,32}PRIVATE KEY|AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]{58}/;
@@ -122,4 +124,24 @@ export function specNotes(state: ClusterState, spec: VmSpec, before?: VmSpec): N
     notes.push({ code: 'GraceUnused', message });
   }
   return notes;
+}
+
+/** The settings that a note is about, where its message does not name their values. */
+const SUBJECTS: Partial<Record<NoteCode, (spec: VmSpec) => unknown>> = {
+  SecretExposed: (spec) => [
+    flakeRefs(spec),
+    spec.source.kind === 'inline' && spec.source.modules,
+    bootOf(spec.source)?.userData,
+  ],
+  SecretsNeedModule: ({ secrets, source }) => [secrets, source],
+  NoClusterAddress: portClaims,
+  NoInstantSnapshots: ({ maxLossSeconds }) => maxLossSeconds,
+  GraceUnused: ({ hostLossGraceSeconds }) => hostLossGraceSeconds,
+  GraceTooLong: ({ hostLossGraceSeconds, maxLossSeconds }) => [hostLossGraceSeconds, maxLossSeconds],
+};
+
+/** The limits that a change brings about, and those whose settings it touches. The others have been said. */
+export function changedSpecNotes(state: ClusterState, spec: VmSpec, before: VmSpec): Note[] {
+  const isUntouched = ({ code }: Note) => same(SUBJECTS[code]?.(spec), SUBJECTS[code]?.(before));
+  return newsAmong(specNotes(state, spec, before), specNotes(state, before, before).filter(isUntouched));
 }

@@ -5,6 +5,7 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import type { Command } from '@n3x/core/machine/command';
 import { noteFields } from '@n3x/core/model/note';
 import { newMemberNotes, newVmNotes } from '@n3x/core/notes/new-vm';
+import { repeatedOf } from '@n3x/core/notes/once';
 import { specNotes } from '@n3x/core/notes/spec';
 import { emptyMemberNotes } from '@n3x/core/notes/successors';
 import { rollbackNotes, specOf } from '@n3x/core/notes/vm-change';
@@ -57,7 +58,7 @@ async function createSet(call: Call<'createSet'>): Promise<RouteResult<'createSe
   const state = call.stateNow();
   const notes = answer.changed
     ? [...newVmNotes(state, asked.name, asked.template), ...newMemberNotes(state, asked)]
-    : specNotes(state, asked.template);
+    : repeatedOf(specNotes(state, asked.template));
   return { ...answer, ...noteFields([...notes, ...doubts]) };
 }
 

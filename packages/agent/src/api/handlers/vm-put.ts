@@ -8,6 +8,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { noteFields } from '@n3x/core/model/note';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { notesOn } from '@n3x/core/notes/notes';
+import { repeatedOf } from '@n3x/core/notes/once';
 import { specNotes } from '@n3x/core/notes/spec';
 import type { Caller } from '../../access/caller.ts';
 import { vmView } from '../../views/views.ts';
@@ -65,6 +66,6 @@ export async function putVm(call: Call<'putVm'>): Promise<RouteResult<'putVm'>> 
     changed,
     created: creates && changed,
     index,
-    ...noteFields(changed ? [...notesOn(state, present, vm), ...doubts] : specNotes(state, vm.spec)),
+    ...noteFields(changed ? [...notesOn(state, present, vm), ...doubts] : repeatedOf(specNotes(state, vm.spec))),
   };
 }

@@ -10,6 +10,7 @@ import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm';
 import { leftDataNotes } from '@n3x/core/notes/data-places';
 import { newVmNotes, whyNeverLive } from '@n3x/core/notes/new-vm';
+import { repeatedOf } from '@n3x/core/notes/once';
 import { specNotes } from '@n3x/core/notes/spec';
 import { deletionNotes } from '@n3x/core/notes/successors';
 import { liveTargets } from '../../views/live-targets.ts';
@@ -51,7 +52,7 @@ async function createVm(call: Call<'createVm'>): Promise<RouteResult<'createVm'>
   const done = await call.command({ type: 'vmCreate', name, uid: randomUUID(), spec, power });
   const answer = await changedVm(call, name, done);
   const state = call.stateNow();
-  if (!done.changed) return { ...answer, ...noteFields(specNotes(state, spec)) };
+  if (!done.changed) return { ...answer, ...noteFields(repeatedOf(specNotes(state, spec))) };
   const neverLive = whyNeverLive(state, spec);
   return { ...answer, ...noteFields([...newVmNotes(state, name, spec), ...doubts]), ...(neverLive && { neverLive }) };
 }
