@@ -49,7 +49,7 @@ await t.test('a command decides about its health, and what it said is told', asy
   await writeFile(well, '');
   const mended = await when(n1, 'web', 'runs again', (vm) => vm.phase === 'running');
   t.not(mended.status.pid, first.status.pid);
-  const shown = (await n1.ctl(['vm', 'show', 'web'])).stdout;
+  const shown = (await n1.ctl(['vm', 'show', 'web', '-o', 'wide'])).stdout;
   t.match(shown, /Healthy when: +command ls .*, every 1s within 2s; unhealthy after 2, healthy after 1/);
   t.match(shown, /Restart: +on-failure, at most 10 within 600s; when unhealthy for 1s/);
   t.match(shown, /Restarted: +1 lately/);

@@ -73,7 +73,7 @@ await t.test('a switch changes one service, and a connection to another stays', 
   const vm = await web();
   t.equal(vm.status.switchedRunner, vm.status.currentRunner);
   t.equal(vm.revision?.runner, vm.status.currentRunner);
-  t.match(await ok('vm show web'), /Failed units: +old\.service\n[\s\S]*Switched to: +the runner above\n/);
+  t.match(await ok('vm show web -o wide'), /Failed units: +old\.service\n[\s\S]*Switched to: +the runner above\n/);
   const sent = JSON.parse((await hostOf(vm).log()).split('\n').findLast((line) => line.includes('switchSent')) ?? '');
   t.equal(sent.paths, 3, 'the service, the units and the system');
   t.ok(sent.closurePaths > sent.paths);

@@ -94,7 +94,7 @@ await t.test('it goes from an image to a login, and vm show has what the guest s
   db = await ask('db', 'boot', 'first');
   t.has(db, { name: 'db', loopbackNames: 'db', userDataRuns: '1', rows: 'boot' });
   const shown = await until('the agent answers', timeoutMs, async () => {
-    const text = await ctl('vm show db');
+    const text = await ctl('vm show db -o wide');
     return text.includes('Keys of root') && text;
   });
   t.match(shown, /Guest system: +Debian GNU\/Linux 13/);

@@ -68,7 +68,7 @@ await t.test('a guest is adopted once its host has handed it over, and goes back
     spec: { memoryMib: 161, source: { attribute: 'n1.microvm.vms.mail' } },
     status: { pid },
   });
-  t.notMatch((await ctl('vm show mail')).stdout, /vsock/);
+  t.notMatch((await ctl('vm show mail -o wide')).stdout, /vsock/);
 
   await sh('ip address add 10.177.0.1/24 dev vm-mail');
   await sh('systemd-run --unit=forward "$(command -v n3xctl)" vm port-forward mail 18080:80');
@@ -106,7 +106,7 @@ await t.test('an adopted guest fails over with the runner that it had', async (t
   t.match(await ctl('vm adopt wiki --flake path:/srv/infra --failover restart'), { code: 0 });
   const before = await vmWhen('wiki', 'has a standby', ({ standby }) => (standby?.ready.length ?? 0) > 0);
   t.equal(before.status.pid, pid);
-  t.match((await ctl('vm show wiki')).stdout, /vsock CID: +77\n/);
+  t.match((await ctl('vm show wiki -o wide')).stdout, /vsock CID: +77\n/);
   await n1.crash();
   const after = await vmWhen('wiki', 'runs elsewhere', (vm) => vm.hostName !== 'n1' && vm.phase === 'running');
   t.equal(after.status.bootedRunner, before.status.bootedRunner);

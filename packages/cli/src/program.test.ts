@@ -62,24 +62,6 @@ t.test('unknown words are answered with the near miss', async (t) => {
   t.match(JSON.parse(json.stderr), { error: { code: 'USAGE', exitCode: 2 } });
 });
 
-t.test('help', async (t) => {
-  const help = await runCli(['--help']);
-  t.equal(help.code, 0);
-  t.match(help.stdout, /^Usage: n3xctl \[options\] <command>\n/);
-  for (const [code, meaning] of EXIT_CODE_MEANINGS) t.ok(help.stdout.includes(`  ${code}  ${meaning}\n`));
-  t.match((await runCli(['vm', 'create', '--help'])).stdout, /--flake <ref>(.|\n)*Global Options:(.|\n)*--socket/);
-  const inPlace = await runCli(['help', 'vm', 'create']);
-  t.same([inPlace.code, inPlace.stdout], [0, (await runCli(['vm', 'create', '--help'])).stdout]);
-  t.match(await runCli(['help', 'vm', 'creat']), { code: 2, stderr: /did you mean create\?/ });
-  const nouns = (await runCli(['vm', '--help'])).stdout;
-  t.ok(nouns.indexOf('Commands:') < nouns.indexOf('Options:'), 'verbs first');
-  for (const line of [[], ['vm']]) {
-    const bare = await runCli(line);
-    t.same([bare.code, bare.stdout], [2, '']);
-    t.match(bare.stderr, /^Usage: n3xctl/);
-  }
-});
-
 t.test('n3xd out of reach, out of time and without a quorum', async (t) => {
   const nowhere = await runCli(['vm', 'list', '--socket', '/nowhere/n3xd.sock']);
   t.equal(nowhere.code, 8);

@@ -1,6 +1,6 @@
 /** n3xctl as a function: arguments in, exit code out. */
 import { nearest } from '@n3x/core/base/near-miss';
-import { Command, CommanderError, Help, Option } from 'commander';
+import { Command, CommanderError, Option } from 'commander';
 import { ownVersion } from './commands/general/version.ts';
 import { addCommands } from './commands/tree.ts';
 import { OUTPUT_FORMATS } from './invocation/context.ts';
@@ -8,27 +8,11 @@ import { Interrupted, reportJson, reportOf, reportText } from './output/error-re
 import { EXIT_CODE_MEANINGS, EXIT_CODES, ExitWith } from './output/exit-codes.ts';
 import { UsageError } from './sdk/errors/usage-error.ts';
 import type { Terminal } from './terminal/terminal.ts';
+import { HELP_LAYOUT, wantsAll } from './verbs/help.ts';
 import { commandNamed } from './verbs/spellings.ts';
 import { flagMeant, NEEDLESS_FLAGS, unknownCommand } from './verbs/unknown-command.ts';
 
 const EXIT_CODE_HELP = EXIT_CODE_MEANINGS.map(([code, meaning]) => `  ${code}  ${meaning}`).join('\n');
-
-/** The usual help, but with the commands before the options: people look for verbs first. */
-function formatHelp(command: Command, helper: Help): string {
-  const sections = Help.prototype.formatHelp.call(helper, command, helper).split(/\n\n(?=\S)/);
-  const groups = new Set(helper.visibleCommands(command).map((one) => one.helpGroup() || 'Commands:'));
-  const listsCommands = (section: string) => groups.has(section.split('\n', 1)[0] ?? '');
-  const firstList = sections.findIndex((section) => /^[^\n]*:\n/.test(section));
-  const start = sections.slice(0, firstList);
-  const lists = sections.slice(firstList);
-  const ordered = [...start, ...lists.filter(listsCommands), ...lists.filter((section) => !listsCommands(section))];
-  return `${ordered.map((section) => section.trimEnd()).join('\n\n')}\n`;
-}
-
-/** Commander writes the first alias behind each name, as in `delete|remove`. */
-function withoutAlias(command: Command, text: string): string {
-  return text.replace(`${command.name()}|${command.alias()}`, command.name());
-}
 
 /** Commander answers `vm reboot --help` with the help of `vm`, as if the verb existed. */
 function refuseUnknownVerb(noun: Command): string {
@@ -54,12 +38,7 @@ export function buildProgram(terminal: Terminal, first?: string, versionFlags = 
       getOutHasColors: () => false,
       getErrHasColors: () => false,
     })
-    .configureHelp({
-      showGlobalOptions: true,
-      formatHelp,
-      subcommandTerm: (command) => withoutAlias(command, new Help().subcommandTerm(command)),
-      commandUsage: (command) => withoutAlias(command, new Help().commandUsage(command)),
-    })
+    .configureHelp(HELP_LAYOUT)
     .option('--socket <path>', 'socket of n3xd (default: $N3X_SOCKET, a development cluster, /run/n3x/n3xd.sock)')
     .option('--context <context>', 'remote cluster (default: $N3X_CONTEXT; without a socket, the current context)')
     .addOption(new Option('-o, --output <format>', 'output format').choices(OUTPUT_FORMATS).default('table'))
@@ -70,8 +49,9 @@ export function buildProgram(terminal: Terminal, first?: string, versionFlags = 
     .option('--no-color', 'disable colors')
     .option('-q, --quiet', 'print only names, and no progress')
     .version(ownVersion(), versionFlags, 'show the version of n3xctl')
+    .option('--help-all', 'show the help of a command with all its options')
     .addHelpText('beforeAll', ({ command }) => refuseUnknownVerb(command))
-    .addHelpText('after', `\nExit codes:\n${EXIT_CODE_HELP}`);
+    .addHelpText('after', ({ command }) => (wantsAll(command) ? `\nExit codes:\n${EXIT_CODE_HELP}` : ''));
   addCommands(program, terminal, first);
   return program;
 }
@@ -136,13 +116,20 @@ function nearMiss(message: string): string {
   return near === undefined ? message : `${message.slice(0, -1)} (did you mean ${near}?)`;
 }
 
+/** Commander shows help only for its own flag, so `--help-all` gets that behind the words. The verb `help` needs none. */
+function withHelpFlag(argv: readonly string[]): string[] {
+  const end = argv.indexOf('--');
+  const isAsked = argv.slice(0, end === -1 ? undefined : end).includes('--help-all');
+  return isAsked && argv[0] !== 'help' ? argv.toSpliced(end === -1 ? argv.length : end, 0, '--help') : [...argv];
+}
+
 /** Runs one command line, without the names of the interpreter and the program. Gives the exit code; never rejects. */
 export async function run(argv: readonly string[], terminal: Terminal): Promise<number> {
   // The program's flags count anywhere in a line, and would take --version from `k3s create`.
   const program = buildProgram(terminal, argv[0], argv.includes('k3s') ? '-V' : undefined);
   let failure: unknown;
   try {
-    await program.parseAsync([...argv], { from: 'user' });
+    await program.parseAsync(withHelpFlag(argv), { from: 'user' });
     return terminal.interrupted.aborted ? EXIT_CODES.interrupted : EXIT_CODES.done;
   } catch (error) {
     if (error instanceof ExitWith) return error.exitCode;

@@ -11,7 +11,7 @@ import { addContexts, addLogin } from './context/tree.ts';
 import { addDevice } from './device/tree.ts';
 import { addDiagnosis } from './diagnosis/tree.ts';
 import { addFollows } from './follow/tree.ts';
-import { addGeneral } from './general/tree.ts';
+import { addEvents, addGeneral } from './general/tree.ts';
 import { addHosts } from './host/tree.ts';
 import { addImages } from './image/tree.ts';
 import { addK3s } from './k3s/tree.ts';
@@ -25,6 +25,7 @@ import { addProjects } from './project/tree.ts';
 import { addRollouts } from './rollout/tree.ts';
 import { addWork } from './running-work/tree.ts';
 import { addSecrets } from './secret/tree.ts';
+import { addSnapshots } from './snapshot/tree.ts';
 import { addTofu } from './tofu/tree.ts';
 import { addTokens } from './token/tree.ts';
 import { addTop } from './top/tree.ts';
@@ -34,41 +35,15 @@ import { addVms } from './vm/tree.ts';
 import { addVolumes } from './volume/tree.ts';
 import { addWhatif } from './whatif/tree.ts';
 
-const NOUNS = [
-  addVms,
-  addVolumes,
-  addImages,
-  addDevice,
-  addBackups,
-  addNetworks,
-  addSecrets,
-  addProjects,
-  addCollections,
-  addFollows,
-  addK3s,
-  addTofu,
-  addHosts,
-  addCluster,
-  addRollouts,
-  addWork,
-  addWhatif,
-  addTokens,
-  addLocks,
-  addAudit,
-  addDiagnosis,
-  addNotify,
-  addUsers,
-  addKeys,
-  addPolicies,
-  addRoles,
-  addContexts,
-  addLogin,
-  addUi,
-  addApi,
-  addTop,
-  addManual,
-  addGeneral,
-];
+/** The nouns, under their headings in help. */
+const NOUNS = {
+  'VMs and their data:': [addVms, addVolumes, addSnapshots, addBackups, addImages, addNetworks, addDevice, addSecrets],
+  'Hosts:': [addHosts, addCluster, addTokens, addRollouts],
+  'Watch and troubleshoot:': [addUi, addTop, addWork, addEvents, addDiagnosis, addNotify, addWhatif, addAudit],
+  'Files and automation:': [addCollections, addFollows, addTofu, addK3s, addLocks, addApi],
+  'Users and access:': [addProjects, addUsers, addKeys, addPolicies, addRoles],
+  'n3xctl itself:': [addContexts, addLogin, addManual, addGeneral],
+};
 
 /** The nouns that scripts use most. A line that begins with one needs no other, and so starts sooner. */
 const FREQUENT = new Map([
@@ -82,5 +57,8 @@ const FREQUENT = new Map([
 /** Adds every command to the program, in the order of help. With the first word of a line, it may add only that noun. */
 export function addCommands(program: Command, terminal: Terminal, first = ''): void {
   const only = FREQUENT.get(first);
-  for (const add of only === undefined ? NOUNS : [only]) add(program, terminal);
+  for (const [heading, nouns] of Object.entries(NOUNS)) {
+    program.commandsGroup(heading);
+    for (const add of nouns) if ((only ?? add) === add) add(program, terminal);
+  }
 }

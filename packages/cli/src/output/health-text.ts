@@ -40,17 +40,18 @@ function restartText(spec: VmView['spec']): string {
   return `${policy}, at most ${maxRestarts} within ${windowSeconds}s${unhealthy}`;
 }
 
-/** The fields of `vm show` about readiness, health, restarts and the time to stop. */
-export function careFields(vm: VmView): [string, string | undefined][] {
+/** The fields of `vm show` about readiness, health, restarts and the time to stop. Without `wide`, a rule shows only while it is at work. */
+export function careFields(vm: VmView, wide: boolean): [string, string | undefined][] {
   const { spec, status } = vm;
+  const during = (phase: VmView['phase'], text: string) => (wide || vm.phase === phase ? text : undefined);
   const again = status.startedAgain;
   const afterSeconds = spec.afterTimeoutSeconds ?? AFTER_TIMEOUT_SECONDS;
   return [
     ['Starts after', spec.after && `${spec.after.join(', ')} (waits at most ${afterSeconds}s)`],
     ['Last start', status.skipped && printable(skippedText(status.skipped))],
-    ['Ready when', `${probeText(spec.readiness)} (within ${spec.readyTimeoutSeconds}s)`],
-    ['Healthy when', healthText(spec)],
-    ['Restart', restartText(spec)],
+    ['Ready when', during('starting', `${probeText(spec.readiness)} (within ${spec.readyTimeoutSeconds}s)`)],
+    ['Healthy when', during('unhealthy', healthText(spec))],
+    ['Restart', during('failed', restartText(spec))],
     ['Restarted', again === undefined ? undefined : `${again} lately, because its process had ended`],
     ['Updates', spec.switch && 'switch in place where possible'],
     [
@@ -58,7 +59,7 @@ export function careFields(vm: VmView): [string, string | undefined][] {
       status.rebootCause &&
         `for generation ${status.rebootCause.generation}, because ${printable(status.rebootCause.message)}`,
     ],
-    ['Stop within', `${spec.stopTimeoutSeconds}s`],
+    ['Stop within', during('stopping', `${spec.stopTimeoutSeconds}s`)],
     ['Last stop', status.killed === undefined ? undefined : killedText(vm, status.killed)],
   ];
 }

@@ -57,8 +57,13 @@ function memberColumns(set: SetView, paint: Paint): Column<Member>[] {
   ];
 }
 
-/** Everything about one set. */
-export function setDetails(set: SetView & { readonly follow?: Followed }, paint: Paint, nowMs: number): string {
+/** One set. `wide` adds its internals. */
+export function setDetails(
+  set: SetView & { readonly follow?: Followed },
+  paint: Paint,
+  nowMs: number,
+  wide: boolean,
+): string {
   const fields = renderFields([
     ['Name', set.name],
     ['State', paint(TONES[set.state], set.state)],
@@ -70,11 +75,11 @@ export function setDetails(set: SetView & { readonly follow?: Followed }, paint:
     ['Reached at', set.reachedAt?.join(', ')],
     ['Vcpu', String(set.template.vcpu)],
     ['Memory', formatMemory(set.template.memoryMib)],
-    ['Generation', String(set.generation)],
+    ['Generation', wide ? String(set.generation) : undefined],
     ['Collection', set.collection?.name],
     ['Follow', set.follow && followedText(set.follow, paint)],
     ['Created', `${formatTime(set.createdAtMs)} (${formatAge(set.createdAtMs, nowMs)} ago)`],
-    ['UID', set.uid],
+    ['UID', wide ? set.uid : undefined],
   ]);
   return set.members.length === 0 ? fields : `${fields}\n${renderTable(memberColumns(set, paint), set.members, false)}`;
 }

@@ -3,6 +3,7 @@
 import type { GuestReport } from '@n3x/core/api/guest-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { addressTexts } from '@n3x/core/model/allocated-texts';
+import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { COPY_KINDS } from '@n3x/core/model/copies';
 import { claimedDevices, DEVICE_MISSING, sharesOf } from '@n3x/core/model/device-uses';
 import { failedUnitsNow } from '@n3x/core/model/failed-units';
@@ -175,20 +176,22 @@ function loginFields({ spec: { source }, keyChange, guest }: ShownVm): (readonly
   return [['SSH login', `${keys} (${guest?.login?.message ?? 'not confirmed by the guest'})`]];
 }
 
-function inlineFields(vm: ShownVm): (readonly [string, string])[] {
+function inlineFields(vm: ShownVm, wide: boolean): (readonly [string, string])[] {
   const { source } = vm.spec;
   if (source.kind === 'flake') return [];
   return [
-    ...source.volumes.map((volume): readonly [string, string] => [
-      `Volume ${volume.name}`,
-      `${formatMemory(vm.volumes?.find(({ name }) => name === volume.name)?.sizeMib ?? volume.sizeMib)}${volume.fsType === 'none' ? '' : ` ${volume.fsType}`}${volume.mountPoint === undefined ? '' : ` on ${volume.mountPoint}`}${volumePlace(vm, volume.name)}`,
-    ]),
+    ...source.volumes
+      .filter((one) => wide || !isMachineVolume(one))
+      .map((volume): readonly [string, string] => [
+        `Volume ${volume.name}`,
+        `${formatMemory(vm.volumes?.find(({ name }) => name === volume.name)?.sizeMib ?? volume.sizeMib)}${volume.fsType === 'none' ? '' : ` ${volume.fsType}`}${volume.mountPoint === undefined ? '' : ` on ${volume.mountPoint}`}${volumePlace(vm, volume.name)}`,
+      ]),
     ...(source.boot === undefined
       ? [['Files', filesText(source, [], `\`n3xctl volume create ${vm.name} root:SIZE:/\``)] as const]
-      : machineFields(vm, source.boot)),
-    ...hardwareFields(vm).map(([name, text]) => [name, printable(text)] as const),
-    ...builtFrom(vm),
-    ...(vm.stateVersion === undefined ? [] : [['State version', vm.stateVersion] as const]),
+      : machineFields(vm, source.boot, wide)),
+    ...hardwareFields(vm, wide).map(([name, text]) => [name, printable(text)] as const),
+    ...(wide ? builtFrom(vm) : []),
+    ...(vm.stateVersion === undefined || !wide ? [] : [['State version', vm.stateVersion] as const]),
     ...source.modules.map((module): readonly [string, string] => [
       'Module',
       module.kind === 'flake' ? `${module.ref}#${module.attribute}` : printable(module.name),
@@ -273,9 +276,10 @@ function buildText({ revision }: VmView): string | undefined {
   return `generation ${generation}, ${state}${back}${message === undefined ? '' : `: ${printable(message)}`}`;
 }
 
-/** Everything about one VM. */
-export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number): string {
+/** One VM. Without `wide` it should fit a screen: internals are left out, and so are details while all is well with them. */
+export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number, wide: boolean): string {
   const { status, spec } = vm;
+  const detail = (text: string | undefined, matters = false) => (wide || matters ? text : undefined);
   const needs = resources(vm);
   return renderFields([
     ['Name', vm.name],
@@ -283,25 +287,25 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number): string {
     ['Phase', `${paint(PHASE_TONES[vm.phase], vm.phase)} for ${formatAge(status.sinceMs, nowMs)}`],
     ['Reason', reasonText(status)],
     ['Failed units', failedUnitsNow(status).join(', ') || undefined],
-    ['Power', `${vm.power}${vm.deleting ? ', being deleted' : ''}`],
+    ['Power', detail(`${vm.power}${vm.deleting ? ', being deleted' : ''}`, vm.deleting || vm.power !== vm.phase)],
     ['Protected', vm.protected && `against deletion, until \`n3xctl vm unprotect ${vm.name}\``],
     ['Clone of', vm.clonedFrom?.name],
     ['Former name', vm.renamed?.from],
     ['Host', vm.hostName === null ? 'none' : hostText(vm)],
     ...moveFields(vm).map(([name, text]) => [name, text && printable(text)] as const),
-    ['Epoch', vm.assignment === null ? undefined : String(vm.assignment.epoch)],
+    ['Epoch', detail(vm.assignment?.epoch.toString())],
     ['Source', sourceText(vm.spec.source)],
     ['Vcpu', String(needs.vcpu)],
     ['CPU model', cpuText(vm)],
     ['Memory', formatMemory(needs.memoryMib)],
-    ...inlineFields(vm),
+    ...inlineFields(vm, wide),
     ...(vm.data ?? []).map(({ title, message }) => [printable(title), printable(message)] as const),
     ...interfaceFields(vm),
     ['Shape', shapeText(vm.shape)],
     ['Ports', portsText(vm)],
-    ...vsockRows(vm),
-    ...(vm.guest ? reportFields(vm.guest) : []),
-    ...careFields(vm),
+    ...(wide ? vsockRows(vm) : []),
+    ...(vm.guest ? reportFields(vm.guest, wide) : []),
+    ...careFields(vm, wide),
     ['Failover', failoverText(vm)],
     ['Standby', vm.standby && paint(vm.standby.warning === null ? 'good' : 'bad', printable(standbyText(vm.standby)))],
     ['Max loss', spec.maxLossSeconds === undefined ? undefined : exactSpan(spec.maxLossSeconds)],
@@ -323,20 +327,20 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number): string {
     ],
     ['Labels', labelsText(spec.labels)],
     ...annotationFields(vm.annotations),
-    ['PID', status.pid === undefined ? undefined : String(status.pid)],
-    ['Runner', status.currentRunner],
-    ['Booted', bootedText(status)],
-    ['Switched to', switchedText(status)],
+    ['PID', detail(status.pid?.toString())],
+    ['Runner', detail(status.currentRunner)],
+    ['Booted', detail(bootedText(status))],
+    ['Switched to', detail(switchedText(status))],
     ['Warning', status.foreignRunner && `it ${foreignRunnerText(vm.name)}`],
     ['Set', vm.memberOf === undefined ? undefined : `${vm.memberOf.set}, revision ${vm.memberOf.template}`],
-    ['Build', buildText(vm)],
-    ['Restarts', `${vm.restarts} asked, ${status.observedRestarts} done`],
-    ['Generation', `${vm.generation}, observed ${status.observedGeneration}`],
-    ['Modified', `index ${vm.modifiedIndex}`],
+    ['Build', detail(buildText(vm), vm.revision?.state !== 'ready' || vm.revision.restores !== undefined)],
+    ['Restarts', detail(`${vm.restarts} asked, ${status.observedRestarts} done`)],
+    ['Generation', detail(`${vm.generation}, observed ${status.observedGeneration}`)],
+    ['Modified', detail(`index ${vm.modifiedIndex}`)],
     ['Collection', vm.collection?.name],
     ['Follow', vm.follow && followedText(vm.follow, paint)],
     ['Created', `${formatTime(vm.createdAtMs)} (${formatAge(vm.createdAtMs, nowMs)} ago)`],
-    ['UID', vm.uid],
+    ['UID', detail(vm.uid)],
   ]);
 }
 

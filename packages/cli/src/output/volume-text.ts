@@ -115,7 +115,7 @@ export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): 
     ['Made from', sourceText(volume)],
     ['Last writer', volume.writer === 0 ? 'no VM yet' : `epoch ${volume.writer}`],
     ['Outlives VM', volume.keep ? 'yes' : 'no'],
-    ['Snapshots', snapshots === undefined ? undefined : `${snapshots}: n3xctl volume snapshot list ${uid}`],
+    ['Snapshots', snapshots === undefined ? undefined : `${snapshots}: n3xctl snapshot list ${uid}`],
     ['Schedule', scheduleText(volume)],
     ['  problem', schedule?.problem ? paint('bad', printable(schedule.problem)) : undefined],
     ...mirrorFields(volume.mirror, paint, nowMs),

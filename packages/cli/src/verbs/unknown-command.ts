@@ -54,16 +54,18 @@ const OF_N3XD: readonly string[] = ['restore', 'recover'];
 
 /** Verbs that users know from Proxmox or Incus, and that have another place. */
 const ELSEWHERE: ReadonlyMap<string, string> = new Map([
-  ['volume restore', 'volume snapshot restore'],
+  ['volume restore', 'snapshot restore'],
   ['volume resize', 'volume grow'],
   ['volume replicate', 'volume set VOLUME replicate=5m'],
-  ['vm restore', 'vm rollback --with-data'],
+  ['vm restore', 'snapshot restore'],
   ['vm resize', 'vm update --vcpu N --memory SIZE, or volume grow'],
   ['vm backup', 'backup create'],
   ['vm file', 'vm copy'],
   ['vm device', 'vm update --device'],
-  ['vm listsnapshot', 'volume snapshot list'],
-  ['vm delsnapshot', 'volume snapshot delete'],
+  ['vm listsnapshot', 'snapshot list'],
+  ['vm delsnapshot', 'snapshot delete'],
+  ['snapshot rollback', 'restore'],
+  ['snapshot take', 'create'],
   ['vm importdisk', 'image create'],
   ['vm template', 'vm clone'],
   ['vm terminal', 'vm console'],

@@ -28,6 +28,8 @@ export interface Verb<T extends OptionValues> {
   readonly description: string;
   /** Whole command lines. Help shows them, and a test runs them. */
   readonly examples: readonly [string, ...string[]];
+  /** For a verb with many options: those that `--help` shows first. Any other is in `--help-all`. */
+  readonly common?: readonly string[];
   /** More for the verb's own help. */
   readonly notes?: string;
   /** Loads the handler, only when the verb runs: start-up stays short. */

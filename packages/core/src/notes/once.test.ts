@@ -37,5 +37,5 @@ t.test('only a choice of the user gets the note about live migration', async (t)
   const source = { kind: 'inline', interfaces: [{ type: 'user' }] } satisfies VmSpecInput['source'];
   t.notOk(isTold({ source }));
   t.ok(isTold({ source, maxLossSeconds: 300 }));
-  t.ok(isTold({ source: { ...source, hypervisor: 'firecracker' } }));
+  t.ok(isTold({ source: { kind: 'inline', hypervisor: 'firecracker' } }));
 });

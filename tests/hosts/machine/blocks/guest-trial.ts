@@ -54,7 +54,7 @@ const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> 
     await scene.ctl(`image create tiny ${(await guestImage(scene.cluster.lab)).outside} --host n2`, 'n2');
     await scene.create('db', '--image tiny --firmware bios --disk 256M');
     t.ok(await scene.hasDevice('db'));
-    t.match(await scene.ctl('vm show db'), /Runs with: +direct I\/O/);
+    t.match(await scene.ctl('vm show db -o wide'), /Runs with: +direct I\/O/);
   },
 
   async 'a clone has the records of its snapshot'(t, scene) {

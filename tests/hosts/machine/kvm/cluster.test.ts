@@ -67,7 +67,10 @@ await t.test('both run with KVM, on a CPU model that the hosts share', { timeout
     t.equal(await guest.ask("grep -owE 'bmi2|adx' /proc/cpuinfo"), 'bmi2');
   }
   for (const name of ['image', 'flags'])
-    t.match(await cluster.ctl(`vm show ${name}`), /Runs with: +direct I\/O, io_uring, I\/O thread, vhost-net\n/);
+    t.match(
+      await cluster.ctl(`vm show ${name} -o wide`),
+      /Runs with: +direct I\/O, io_uring, I\/O thread, vhost-net\n/,
+    );
 });
 
 await t.test('the generated guest writes through its I/O thread, and returns free memory', { timeout }, async (t) => {

@@ -26,7 +26,7 @@ await t.test('from `vm create --image` to `vm ssh`', { timeout }, async (t) => {
   // With UEFI, it would not get KVM's interrupt controller here.
   const machine = `--image ${image} --firmware bios --disk 2G --memory 512M --net home`;
   await cluster.ctl(`vm create db ${machine} --ssh-key ${cluster.key}.pub --ready tcp:22 --ready-timeout 30m`);
-  await cluster.shows('vm show db', /Runs with:/);
+  await cluster.shows('vm show db -o wide', /Runs with:/);
   // Otherwise the emulated n3xd takes half of the only processor while the guest boots. During the upload it needs
   // its full share, or its pool misses its time limit.
   await setWeight(20);
@@ -36,7 +36,7 @@ await t.test('from `vm create --image` to `vm ssh`', { timeout }, async (t) => {
     'hostname; dmesg | grep Hypervisor; cat /etc/debian_version; df -h --output=size /; ip -4 -brief address';
   const answers = await cluster.ctl(`vm ssh db -i ${cluster.key} -- ${questions}`);
   t.match(answers, /^db\n.*Hypervisor detected: KVM\n13\..*2\.0G\n.* 10\.77\.0\.1\d\d\//s);
-  t.match(await cluster.ctl('vm show db'), /Runs with: +direct I\/O, io_uring, I\/O thread, vhost-net\n/);
+  t.match(await cluster.ctl('vm show db -o wide'), /Runs with: +direct I\/O, io_uring, I\/O thread, vhost-net\n/);
 
   const { MainPID: pid, User: user } = await host.unit('microvm@db.service', ['MainPID', 'User']);
   t.equal(user, 'microvm');

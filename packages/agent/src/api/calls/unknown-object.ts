@@ -29,7 +29,7 @@ const WORDS: { readonly [K in SubjectKind]?: { readonly word?: string; readonly 
   backup: { word: 'backup job', hint: () => '`n3xctl backup job list` shows those that do' },
   backupschedule: { word: 'backup schedule', hint: () => '`n3xctl backup schedule list` shows those that do' },
   backuptarget: { word: 'backup target', hint: () => '`n3xctl backup target list` shows those that do' },
-  snapshot: { hint: () => '`n3xctl volume snapshot list` lists them' },
+  snapshot: { hint: () => '`n3xctl snapshot list` lists them' },
   channel: { hint: () => '`n3xctl notify list` shows those that do' },
   install: { hint: () => DISCOVERED },
   bootimage: { hint: () => DISCOVERED },

@@ -71,7 +71,7 @@ async function ofSnapshot(call: FileCall, ref: string): Promise<Found> {
   const isHere = holds(snapshot, backend.local().hostId ?? 0);
   const holder = isHere ? undefined : [...state.hosts()].find(({ id, reachable }) => reachable && holds(snapshot, id));
   if (!isHere && holder === undefined) {
-    const message = `${what} is ${snapshotView(state, snapshot).state}: choose a ready one from \`n3xctl volume snapshot list --vm ${vm}\``;
+    const message = `${what} is ${snapshotView(state, snapshot).state}: choose a ready one from \`n3xctl snapshot list ${vm}\``;
     throw new N3xError('N3X_REFUSED', message);
   }
   if (holder !== undefined && (holder.facts?.commandFormats[1] ?? 0) < FILES_SINCE)

@@ -57,7 +57,7 @@ function pick(snapshots: readonly Snapshot[], ref: string, { volume, vm }: Among
         ref,
         snapshots.map(({ name }) => name),
       );
-  const list = `n3xctl volume snapshot list${volume === undefined ? (vm === undefined ? '' : ` --vm ${vm}`) : ` ${volume}`}`;
+  const list = `n3xctl snapshot list ${volume ?? vm ?? ''}`.trimEnd();
   const of = volume === undefined ? (vm === undefined ? '' : ` of VM ${vm}`) : ` of volume ${volume}`;
   const hint = near === undefined ? `\`${list}\` shows those that do` : `did you mean ${near}?`;
   throw new N3xError('N3X_NOT_FOUND', `snapshot ${ref}${of} does not exist: ${hint}`);
@@ -147,7 +147,7 @@ function newestOfAll(snapshots: readonly Snapshot[], vm: Vm): Snapshot {
   if (found !== undefined) return found;
   if (vmVolumes(vm).length === 0)
     throw new N3xError('N3X_REFUSED', `VM ${vm.name} has no volumes, so it has no data to restore`);
-  const message = `no user took a snapshot of all volumes that VM ${vm.name} has now: \`n3xctl vm snapshot ${vm.name}\` takes one, and --snapshot names another`;
+  const message = `no user took a snapshot of all volumes that VM ${vm.name} has now: \`n3xctl snapshot create ${vm.name}\` takes one, and --snapshot names another`;
   throw new N3xError('N3X_NOT_FOUND', message);
 }
 

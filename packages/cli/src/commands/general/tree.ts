@@ -6,8 +6,8 @@ import { commandNamed } from '../../verbs/spellings.ts';
 import { unknownCommand } from '../../verbs/unknown-command.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
-/** Adds the verbs. */
-export function addGeneral(program: Command, terminal: Terminal): void {
+/** Adds `events`. */
+export function addEvents(program: Command, terminal: Terminal): void {
   const add = verbsOf(program, terminal);
   add({
     name: 'events',
@@ -21,6 +21,11 @@ export function addGeneral(program: Command, terminal: Terminal): void {
     .option('--since <time>', 'only events since then: a duration like 2h, or a time like 2026-05-01T12:00')
     .addOption(new Option('--kind <kind>', 'only events about this kind of object').choices(EVENT_KINDS))
     .option('--name <name>', 'only events about the object with this name');
+}
+
+/** Adds the verbs about n3xctl itself. */
+export function addGeneral(program: Command, terminal: Terminal): void {
+  const add = verbsOf(program, terminal);
   add({
     name: 'version',
     description: 'show the versions of n3xctl and of the n3xd that answers',

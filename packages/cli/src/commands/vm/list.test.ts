@@ -1,3 +1,5 @@
+import type { GuestReport } from '@n3x/core/api/guest-routes';
+import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Boot } from '@n3x/core/model/boot';
 import t from 'tap';
@@ -82,14 +84,11 @@ t.test('vm show in every form', async (t) => {
   for (const part of [/Reason: +NoHostFits: n1/, /Volume data: +1G ext4 on \/srv/, /Interface 0: +user n3x-1 02:00/]) {
     t.match(text.stdout, part);
   }
-  for (const part of [
-    /Ports: +20000->80\/tcp/,
-    /vsock CID: +4/,
-    /Module: +a.nix/,
-    /Host: +none/,
-    /Generation: +1, obs/,
-  ]) {
-    t.match(text.stdout, part);
+  for (const part of [/Ports: +20000->80\/tcp/, /Module: +a.nix/, /Host: +none/]) t.match(text.stdout, part);
+  const wide = await runCli(['vm', 'show', 'db', '-o', 'wide', ...socket]);
+  for (const part of [/vsock CID: +4/, /Generation: +1, obs/, /Modified: +index/, /Ready when:/, /UID:/]) {
+    t.match(wide.stdout, part);
+    t.notMatch(text.stdout, part);
   }
   t.match(JSON.parse((await runCli(['vm', 'show', 'db', '-o', 'json', ...socket])).stdout), { name: 'db', kind: 'vm' });
   const stale = await runCli(['vm', 'show', 'db', '--stale', '-o', 'json', ...socket]);
@@ -120,4 +119,37 @@ t.test('vm show has what the guest says, and no key counts as confirmed without 
   t.match(text, /^SSH login: +new \(confirmed by the guest\)$/m);
   t.match(text, /^Guest memory: +512M free of 1.0G\nKeys of root: +mine \(not in the spec\)$/m);
   t.strictSame(JSON.parse(await show('-o', 'json')).guest, guest);
+});
+
+t.test('vm show fits a screen, and has a detail only while it matters', async (t) => {
+  const api = await ApiDouble.start(t);
+  const volumes = [{ name: 'root', sizeMib: 20_480, fsType: 'none' as const, image: 'debian/13' }];
+  const sshKeys = [`ssh-ed25519 ${'A'.repeat(68)} me`];
+  const source = { kind: 'inline' as const, boot: {}, volumes, sshKeys, interfaces: [{ type: 'user' as const }] };
+  const vm = makeVm({ spec: { source, maxLossSeconds: 300, labels: { tier: 'prod' } } });
+  const free = { totalBytes: 2 ** 30, freeBytes: 2 ** 29 };
+  const guest = {
+    agentVersion: '10.0',
+    system: 'Debian 13',
+    hostName: 'web',
+    addresses: [{ address: '10.0.2.15', prefix: 24, link: 'eth0' }],
+    fileSystems: [{ mountPoint: '/', type: 'ext4', ...free }],
+    memory: free,
+    clockOffsetMs: 20,
+    rootKeys: [{ fingerprint: 'SHA256:x', comment: 'me', isInSpec: true }],
+  };
+  const show = async (phase: VmView['phase'], said: GuestReport, ...flags: string[]) => {
+    api.on('getVm', () => ({ ...vm, phase }));
+    api.on('getVmGuest', () => ({ guest: said }));
+    return (await runCli(['vm', 'show', 'web', ...flags, '--socket', api.socket])).stdout;
+  };
+  const short = await show('running', guest);
+  // Its replicas, backups and standby hosts take six more lines.
+  t.ok(short.split('\n').length <= 24 - 6, short);
+  const wide = await show('running', guest, '-o', 'wide');
+  for (const name of ['Epoch', 'Machine', 'Guest agent', 'Guest clock', 'Keys of root', 'Healthy when', 'Power']) {
+    t.same([short.includes(`${name}:`), wide.includes(`${name}:`)], [false, true], name);
+  }
+  t.match(await show('unhealthy', guest), /^Healthy when:/m);
+  t.match(await show('running', { ...guest, clockOffsetMs: -90_000 }), /^Guest clock: +90\.0s behind/m);
 });

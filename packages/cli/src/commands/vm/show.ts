@@ -12,7 +12,7 @@ import { findEither } from '../../verbs/vm-or-set.ts';
 
 async function showSet(context: Context, set: SetView, mark?: StaleMark): Promise<void> {
   const { setDetails } = await import('../../output/set-text.ts');
-  const text = () => setDetails(set, context.paint, Date.now());
+  const text = () => setDetails(set, context.paint, Date.now(), context.options.output === 'wide');
   await context.show({ ...set, ...mark }, { names: [set.name], text, ...(mark === undefined ? {} : { mark }) });
 }
 
@@ -31,6 +31,7 @@ async function askGuest(context: Context, vm: VmView, deadline: Deadline): Promi
 export async function show(context: Context, [name = '']: readonly string[]): Promise<void> {
   const deadline = context.requestDeadline();
   const query = context.consistency;
+  const wide = context.options.output === 'wide';
   if (context.options.stale === true) {
     const vms = await context.call('listVms', { deadline, query });
     const sets = vms.items.some((vm) => vm.name === name) ? null : await context.call('listSets', { deadline, query });
@@ -39,7 +40,7 @@ export async function show(context: Context, [name = '']: readonly string[]): Pr
       return await showSet(context, item, mark);
     }
     const { item, mark } = findStale('vm', name, vms);
-    const text = () => vmDetails(item, context.paint, Date.now());
+    const text = () => vmDetails(item, context.paint, Date.now(), wide);
     return context.show({ ...item, ...mark }, { names: [name], text, mark });
   }
   const found = await findEither(context, name, deadline);
@@ -48,5 +49,5 @@ export async function show(context: Context, [name = '']: readonly string[]): Pr
   if ('set' in found) return await showSet(context, { ...found.set, ...(follow && { follow }) });
   const guest = await askGuest(context, found.vm, deadline);
   const vm = { ...found.vm, ...(guest && { guest }), ...(follow && { follow }) };
-  await context.show(vm, { names: [vm.name], text: () => vmDetails(vm, context.paint, Date.now()) });
+  await context.show(vm, { names: [vm.name], text: () => vmDetails(vm, context.paint, Date.now(), wide) });
 }

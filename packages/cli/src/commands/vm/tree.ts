@@ -4,6 +4,7 @@ import { type Command, Option } from 'commander';
 import { EXPLAINED_AS_OF } from '../../sdk/requests/choices.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { addAnnotate } from '../../verbs/annotate-verb.ts';
+import { EARLIER_FORMS } from '../../verbs/help.ts';
 import { atOption } from '../../verbs/moment.ts';
 import { shapeArgument } from '../../verbs/shape-argument.ts';
 import { acceptFlag } from '../../verbs/spellings.ts';
@@ -23,6 +24,7 @@ const READY = { until: 'the guests are ready with the change' };
 
 export function addVms(program: Command, terminal: Terminal): void {
   const vm = program.command('vm').description('create, run and log into virtual machines');
+  vm.addHelpText('after', '\nSee also "n3xctl snapshot", "n3xctl backup" and "n3xctl volume".');
   const add = verbsOf(vm, terminal);
   addDaily(add);
   vm.commandsGroup('Change:');
@@ -47,6 +49,9 @@ function addDaily(add: AddVerb): void {
       name: 'create',
       description: 'create a VM, or a set of VMs with --count',
       work: { until: 'the guest has booted' },
+      common: '--image --iso --flake --vcpu --memory --disk --volume --net --forward --ssh-key --host --wait'.split(
+        ' ',
+      ),
       examples: [
         'n3xctl vm create web --wait',
         'n3xctl vm create db --vcpu 2 --memory 4G --volume data:20G:/var/lib/postgresql --forward 5432',
@@ -79,8 +84,8 @@ A path given as a flake must exist at the same place on the host that builds the
     .addOption(atOption());
   add({
     name: 'show',
-    description: 'show everything about a VM or set',
-    examples: ['n3xctl vm show web', 'n3xctl vm show web -o json'],
+    description: 'show a VM or set; -o wide adds the details',
+    examples: ['n3xctl vm show web', 'n3xctl vm show web -o wide', 'n3xctl vm show web -o json'],
     load: async () => (await import('./show.ts')).show,
   }).argument(...VM_OR_SET);
   add({
@@ -169,6 +174,10 @@ function addChanges(add: AddVerb): void {
       destructive: true,
       means: 'set',
       work: READY,
+      common:
+        '--vcpu --memory --iso --add-net --add-forward --add-label --host --max-loss --rebuild --dry-run --wait'.split(
+          ' ',
+        ),
       examples: [
         'n3xctl vm update web --memory 2G --wait',
         'n3xctl vm update app --after db --after dns',
@@ -217,7 +226,7 @@ the other labels. Such a pair also exists for --module and for each repeatable o
     destructive: true,
     work: READY,
     examples: ['n3xctl vm rollback web --wait', 'n3xctl vm rollback web --to 3', 'n3xctl vm rollback web --with-data'],
-    notes: `With a snapshot or --with-data, a stopped VM rolls back to the data and the build of a snapshot from "n3xctl vm snapshot".
+    notes: `With a snapshot or --with-data, a stopped VM rolls back to the data and the build of a snapshot from "n3xctl snapshot create".
 Its present volumes are kept, detached.`,
     load: async () => (await import('./rollback.ts')).rollback,
   })
@@ -321,7 +330,8 @@ Schedules still delete the snapshots and backups that their retention does not k
     .argument(...VM)
     .argument('[name]', 'name of the snapshot (default: its id)')
     .option('--all-volumes', 'take all volumes (the default)')
-    .option(...QUIESCE);
+    .option(...QUIESCE)
+    .helpGroup(EARLIER_FORMS);
   const failover = add({
     name: 'failover',
     description: 'continue a VM whose host is lost on another host, from its newest replica',

@@ -25,7 +25,7 @@ async function onlyVolume(context: Context, { name, vm, volumes }: SnapshotView)
   if (only === undefined || others.length > 0) {
     throw new UsageError(
       `snapshot ${name} has the volumes ${volumes.map((one) => one.name).join(', ')}: name one before the snapshot`,
-      `for all of them: n3xctl vm rollback ${vm} --with-data --snapshot ${name}`,
+      `for all of them: n3xctl snapshot restore ${vm} ${name}`,
     );
   }
   const { items } = await context.call('listVolumes');
@@ -62,8 +62,8 @@ export interface RestoreVmFlags {
 }
 
 /** `vm rollback VM --with-data`. It waits for the volumes. The VM stays stopped. */
-export async function restoreVm(context: Context, name: string, flags: RestoreVmFlags): Promise<void> {
-  const deadlines = waitDeadlines(context, true);
+export async function restoreVm(context: Context, name: string, flags: RestoreVmFlags, waits = true): Promise<void> {
+  const deadlines = waitDeadlines(context, waits);
   if ('set' in (await findEither(context, name, deadlines.request))) throw isSet(name);
   const body = {
     withBuild: flags.keepBuild !== true,
@@ -71,6 +71,7 @@ export async function restoreVm(context: Context, name: string, flags: RestoreVm
   };
   const answer = await context.call('restoreVm', { deadline: deadlines.request, params: { name }, body });
   context.warn(answer.notes ?? []);
+  if (!waits) return await context.show(answer, { names: [name], text: () => vmLine(answer.vm, 'restore requested') });
   for (const { uid } of answer.vm.volumes ?? []) await waitForVolumeWork(context, 'restoring', uid, deadlines.whole);
   const vm = await context.call('getVm', { deadline: deadlines.whole, params: { name } });
   const text = () => vmLine(vm, `restored ${fromText(answer.snapshot)}`);

@@ -1,6 +1,7 @@
 /** The verbs of snapshots. */
 import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
+import { EARLIER_FORMS } from '../../verbs/help.ts';
 import { verbsOf, YES } from '../../verbs/verb.ts';
 
 /** The argument that names a volume. */
@@ -20,7 +21,8 @@ function withSnapshot(command: Command): Command {
 
 /** Adds `snapshot` and its verbs to the noun `volume`. */
 export function addSnapshots(volume: Command, terminal: Terminal): void {
-  const add = verbsOf(volume.command('snapshot').description('take, list, restore and delete snapshots'), terminal);
+  const noun = volume.command('snapshot').description('take, list, restore and delete snapshots');
+  const add = verbsOf(noun.helpGroup(EARLIER_FORMS), terminal);
   add({
     name: 'create',
     description: 'take a snapshot of a volume',

@@ -38,7 +38,7 @@ t.test('wrong input gets one line, and changes nothing', async (t) => {
     ['volume snapshot create web-dta', /volume web-dta does not exist/],
     ['volume snapshot create web', /the VM web has web\/data, web\/logs/],
     ['volume snapshot web-data', /use one of create, list, show, restore, delete/],
-    ['volume restore web-data', /did you mean volume snapshot restore/],
+    ['volume restore web-data', /did you mean snapshot restore/],
     ['volume snapshot create web-data Old!', /a name is 1 to 63 characters/],
     ['volume snapshot delete old', /snapshot old is ambiguous \(s\d+ of web\/data,logs; s\d+ of db\/data\)/],
     ['volume snapshot restore web-data', /name the snapshot after the volume web-data/],
@@ -68,10 +68,46 @@ t.test('wrong input gets one line, and changes nothing', async (t) => {
 t.test('`vm snapshot ls` leads to the list, unless a VM has that name', async (t) => {
   const { data, ctl } = await setUp(t);
   for (const line of ['vm snapshot ls', 'vm snapshot list web']) {
-    t.match(await ctl(line), { code: 2, stderr: /n3xctl volume snapshot list/ });
+    t.match(await ctl(line), { code: 2, stderr: /n3xctl snapshot list/ });
   }
   data.vm('ls');
   t.match(await ctl('vm snapshot ls --no-wait'), { code: 0 });
+});
+
+t.test('the noun snapshot takes a VM or one of its volumes', async (t) => {
+  const { data, ctl, answered, restored } = await setUp(t);
+  const uid = data.vm('web', ['data', 'logs']);
+  data.vm('db');
+  data.snapshot('db', 'whole');
+  const taking = (index: number) => data.taken(`s${index}`);
+  t.match((await answered('snapshot create web whole', taking)).stdout, /of web\/data,logs: ready/);
+  t.match((await answered('snapshot create web/logs part', taking)).stdout, /of web\/logs: ready/);
+  const listed = async (subject: string) => (await ctl(`snapshot list${subject}`)).stdout.match(/whole|part/g)?.sort();
+  t.same(await listed(''), ['part', 'whole', 'whole']);
+  t.same(await listed(' web'), ['part', 'whole']);
+  for (const volume of ['web/data', 'web-data', 'web.data', uid]) t.same(await listed(` ${volume}`), ['whole'], volume);
+  t.match((await ctl('snapshot show web whole')).stdout, /VM: +web/, 'although db has a snapshot of that name');
+  const { index } = data.state;
+  for (const [line, code, stderr] of [
+    ['snapshot create wbe', 3, /VM wbe does not exist/],
+    ['snapshot delete db part', 3, /VM db has no snapshot part: `n3xctl snapshot list db`/],
+    ['snapshot restore web whole --as old', 2, /as in web\/VOLUME\nhint: .*vm clone web old --snapshot whole/],
+    ['snapshot rollback web whole', 2, /did you mean restore/],
+  ] as const) {
+    t.match(await ctl(line), { code, stderr }, line);
+  }
+  t.equal(data.state.index, index);
+  t.match((await answered('snapshot restore web/data whole --as copy', restored)).stdout, /^volume copy .*: restored/);
+  data.stop('web');
+  const both = await answered('snapshot restore web whole', (at) => restored(at, 2));
+  t.match(both.stdout, /^vm web: restored from snapshot whole/);
+  t.match((await ctl('snapshot restore web whole --no-wait')).stdout, /^vm web: restore requested/);
+  t.match((await ctl('snapshot delete web part')).stdout, /part .*: deleted/);
+  t.same(await listed(' web'), ['whole']);
+  const ofShop = data.vm('shop.db');
+  data.snapshot('shop.db', 'part');
+  for (const subject of ['db --project shop', 'db/data --project shop', `${ofShop} --project shop`, 'shop.db.data'])
+    t.same(await listed(` ${subject}`), ['part'], subject);
 });
 
 t.test('a snapshot is taken, listed, restored and deleted', async (t) => {

@@ -53,7 +53,7 @@ export function createOfVm(context: Context, [vm = '', name]: readonly string[],
     context.call('snapshotVm', { ...request, params: { name: vm } }).catch((error: unknown) => {
       const isMissing = error instanceof N3xError && error.code === ERROR_CODES.notFound;
       if (isMissing && /(^|\.)(ls|list)$/.test(vm)) {
-        throw new UsageError(`there is no VM ${vm}: to list snapshots, use \`n3xctl volume snapshot list\``);
+        throw new UsageError(`there is no VM ${vm}: to list snapshots, use \`n3xctl snapshot list\``);
       }
       throw error;
     }),

@@ -35,6 +35,7 @@ export function addWhatif(program: Command, terminal: Terminal): void {
     name: 'vm',
     description: 'show what would happen if a VM or set were updated now',
     examples: ['n3xctl whatif vm web updates', 'n3xctl whatif vm web updates --memory 4G'],
+    common: ['--runs', '--time', '--shape', '--check', '--rebuild', '--vcpu', '--memory', '--host', '--max-loss'],
     notes: 'It takes the options of "vm update". Without any, the VM gets a new build.',
     load: async () => (await import('./verbs.ts')).vm,
   })

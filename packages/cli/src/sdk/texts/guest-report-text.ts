@@ -11,20 +11,31 @@ function freeText({ freeBytes, totalBytes }: NonNullable<GuestReport['memory']>)
   return `${formatBytes(freeBytes)} free of ${formatBytes(totalBytes)}`;
 }
 
-/** The fields of `vm show` and of the page. */
-export function reportFields(guest: GuestReport): [string, string | undefined][] {
+/** A clock that is off by less is no news. */
+const CLOCK_TOLERANCE_MS = 2000;
+
+/** The fields of `vm show` and of the page. Without `wide`, the agent, the clock and the keys show only if something is amiss. */
+export function reportFields(guest: GuestReport, wide = true): [string, string | undefined][] {
   const { system, kernel, addresses, fileSystems, memory, rootKeys, clockOffsetMs } = guest;
   const keys = rootKeys?.map(
     ({ fingerprint, comment, isInSpec }) => `${comment || fingerprint}${isInSpec ? '' : ' (not in the spec)'}`,
   );
+  const detail = (text: string | undefined, matters = false) => (wide || matters ? text : undefined);
+  const isOff = Math.abs(clockOffsetMs ?? 0) >= CLOCK_TOLERANCE_MS;
   return [
-    ['Guest agent', guest.problem?.message ?? guest.agentVersion],
+    ['Guest agent', guest.problem?.message ?? detail(guest.agentVersion)],
     ['Guest system', [system, kernel && `kernel ${kernel}`].filter(Boolean).join(', ')],
-    ['Guest name', guest.hostName],
+    ['Guest name', detail(guest.hostName)],
     ['Guest IPs', addresses?.map(({ address, prefix, link }) => `${address}/${prefix} on ${link}`).join(', ')],
     ['Guest disks', fileSystems?.map((one) => `${one.mountPoint} ${freeText(one)}`).join(', ')],
     ['Guest memory', memory && freeText(memory)],
-    ['Guest clock', clockOffsetMs === undefined ? undefined : clockText(clockOffsetMs)],
-    ['Keys of root', keys && (keys.join(', ') || 'none')],
+    ['Guest clock', clockOffsetMs === undefined ? undefined : detail(clockText(clockOffsetMs), isOff)],
+    [
+      'Keys of root',
+      detail(
+        keys && (keys.join(', ') || 'none'),
+        rootKeys?.some(({ isInSpec }) => !isInSpec),
+      ),
+    ],
   ];
 }

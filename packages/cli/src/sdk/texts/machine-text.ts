@@ -14,14 +14,16 @@ export function bootOrderText(order: Boot['order']): string {
   return order.map((device) => BOOT_NAMES[device]).join(', then ');
 }
 
-/** The fields of `vm show` for an image-based VM. */
-export function machineFields({ identity }: VmView, boot: Boot): [string, string][] {
+/** The fields of `vm show` for an image-based VM. Without `wide`, only the CD-ROMs that it has. */
+export function machineFields({ identity }: VmView, boot: Boot, wide = true): [string, string][] {
+  const cdroms = boot.cdroms.map((image) => image ?? 'empty').join(', ');
+  if (!wide) return [['CD-ROMs', cdroms]];
   const firmware = FIRMWARE_NAMES[boot.firmware];
   const devices = `${boot.diskBus} disks, ${boot.nic} network${boot.tpm ? ', TPM' : ''}`;
   return [
     ['Machine', `${identity?.machineType ?? boot.machine} for ${boot.os}, ${firmware}, ${devices}`],
     ['Boot order', boot.order.join(', ')],
-    ['CD-ROMs', boot.cdroms.map((image) => image ?? 'empty').join(', ') || 'none'],
+    ['CD-ROMs', cdroms || 'none'],
     [
       'cloud-init',
       boot.cloudInit
@@ -33,8 +35,8 @@ export function machineFields({ identity }: VmView, boot: Boot): [string, string
 
 const IO_NAMES = { 'direct-io': 'direct I/O', io_uring: 'io_uring', iothread: 'I/O thread', 'vhost-net': 'vhost-net' };
 
-/** The fields of `vm show` for the hardware of a guest on QEMU, and for how its host serves that. */
-export function hardwareFields(vm: VmView): [string, string][] {
+/** The fields of `vm show` for the hardware of a guest on QEMU, and for how its host serves that. Without `wide`, only what is unusual. */
+export function hardwareFields(vm: VmView, wide = true): [string, string][] {
   const { source } = vm.spec;
   if (source.kind !== 'inline' || source.hypervisor !== 'qemu') return [];
   const { diskCache, diskMibPerSecond, diskIops, boot } = source;
@@ -47,10 +49,11 @@ export function hardwareFields(vm: VmView): [string, string][] {
     diskIops && `at most ${diskIops} IOPS`,
     boot?.netQueues && `network queues: ${boot.netQueues}`,
   ];
+  const isUsual = revision === NEWEST_HARDWARE && settings.filter(Boolean).length === 1;
   const { uses = [], fallbacks = [] } = vm.status.io ?? {};
   const fields: [string, string][] = [
-    ['Hardware', settings.filter(Boolean).join(', ')],
-    ['Runs with', uses.map((one) => IO_NAMES[one]).join(', ')],
+    ['Hardware', isUsual && !wide ? '' : settings.filter(Boolean).join(', ')],
+    ['Runs with', wide ? uses.map((one) => IO_NAMES[one]).join(', ') : ''],
     ['Slower I/O', fallbacks.join('; ')],
   ];
   return fields.filter(([, text]) => text !== '');

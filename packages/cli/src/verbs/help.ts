@@ -1,0 +1,112 @@
+/** The layout of help. `--help` shows what most users need, and `--help-all` shows everything. */
+import { type Command, Help, type HelpConfiguration, type Option } from 'commander';
+import { declarationOf } from './verb.ts';
+
+/** `--help` shows this many options of a verb that has many. */
+const COMMON_COUNT = 12;
+/** A verb with up to this many shows them all: hiding one or two would save no line. */
+const FEW_MAX = 14;
+/** More hidden options than this are named by their groups. */
+const NAMED_MAX = 12;
+
+/** The heading of the commands that only `--help-all` lists, because a newer command does the same. */
+export const EARLIER_FORMS = 'Earlier forms of "n3xctl snapshot":';
+
+/** Commander's own answers. */
+const USUAL = new Help();
+
+/** Whether the command line asks for the whole help. */
+export function wantsAll(command: Command): boolean {
+  return command.optsWithGlobals()['helpAll'] === true;
+}
+
+function pathOf(command: Command): string {
+  return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
+}
+
+/** The options of a verb, without the one of `--wait` and `--no-wait` that changes nothing. */
+function ownOptions(command: Command): Option[] {
+  const { work } = declarationOf(command) ?? {};
+  const idle = work && (work.waits ? '--wait' : '--no-wait');
+  return command.options.filter(({ hidden, long }) => !hidden && (idle === undefined || long !== idle));
+}
+
+/** A verb with many options shows the required ones, its `common` ones, those of its examples, and then its first ones. */
+function commonOptions(command: Command): Option[] {
+  const all = ownOptions(command);
+  const verb = declarationOf(command);
+  if (verb === undefined || all.length <= FEW_MAX) return all;
+  const words = [...(verb.common ?? []), ...verb.examples.flatMap((line) => line.split(' '))];
+  const named = words.flatMap((word) => all.filter(({ long, short }) => word === long || word === short));
+  const ranked = new Set([...all.filter(({ mandatory }) => mandatory), ...named, ...all]);
+  return [...ranked].slice(0, COMMON_COUNT);
+}
+
+/** What the short help leaves out, and how to see it. */
+function restText(command: Command): string {
+  const common = commonOptions(command);
+  const rest = ownOptions(command).filter((option) => !common.includes(option));
+  const more = `"${pathOf(command)} --help-all"`;
+  if (command.parent === null) return `"n3xctl COMMAND --help" explains a command. ${more} adds the exit codes.`;
+  if (rest.length === 0) return `${more} explains the global options.`;
+  if (rest.length <= NAMED_MAX) return `${more} also explains ${rest.map(({ long }) => long).join(', ')}.`;
+  const headings = new Set(rest.flatMap(({ helpGroupHeading }) => helpGroupHeading ?? []));
+  headings.delete('Options:');
+  const topics = [...headings].map((heading) => heading.replace(/(?: \(|[,:]).*/, ''));
+  return `${more} has ${rest.length} more options${topics.length === 0 ? '' : `: ${topics.join('; ')}`}.`;
+}
+
+/** The sections of the usual help, with the commands before the options: people look for verbs first. */
+function sectionsOf(command: Command, helper: Help): string[] {
+  const sections = USUAL.formatHelp(command, helper).split(/\n\n(?=\S)/);
+  const groups = new Set(helper.visibleCommands(command).map((one) => one.helpGroup() || 'Commands:'));
+  const listsCommands = (section: string) => groups.has(section.split('\n', 1)[0] ?? '');
+  const firstList = sections.findIndex((section) => /^[^\n]*:\n/.test(section));
+  if (firstList === -1) return sections;
+  const lists = sections.slice(firstList);
+  const others = lists.filter((section) => !listsCommands(section));
+  return [...sections.slice(0, firstList), ...lists.filter(listsCommands), ...others];
+}
+
+function shortSections(command: Command, helper: Help): string[] {
+  const wrap = (text: string, indent = '') =>
+    helper.boxWrap(text, (helper.helpWidth ?? 80) - indent.length).replace(/^/gm, indent);
+  const options = commonOptions(command);
+  const commands = helper.visibleCommands(command).filter((one) => one.helpGroup() !== EARLIER_FORMS);
+  const brief: Help = Object.assign(Object.create(helper), {
+    showGlobalOptions: false,
+    visibleOptions: () => [],
+    visibleCommands: () => commands,
+    longestOptionTermLength: () => Math.max(0, ...options.map(({ flags }) => flags.length)),
+    longestGlobalOptionTermLength: () => 0,
+  });
+  const width = brief.padWidth(command, brief);
+  const items = options.map((one) => brief.formatItem(one.flags, width, brief.optionDescription(one), brief));
+  const globals = USUAL.visibleGlobalOptions.call(helper, command).flatMap(({ long }) => long ?? []);
+  return [
+    ...sectionsOf(command, brief),
+    ...(items.length === 0 ? [] : [`Options:\n${items.join('\n')}`]),
+    ...(globals.length === 0 ? [] : [`Global Options:\n${wrap(globals.join(', '), '  ')}`]),
+    wrap(restText(command)),
+  ];
+}
+
+/** Commander writes the first alias behind each name, as in `delete|remove`. */
+function withoutAlias(command: Command, text: string): string {
+  return text.replace(`${command.name()}|${command.alias()}`, command.name());
+}
+
+/** How every command lays out its help. */
+export const HELP_LAYOUT: HelpConfiguration = {
+  showGlobalOptions: true,
+  formatHelp(command, helper) {
+    const sections = wantsAll(command) ? sectionsOf(command, helper) : shortSections(command, helper);
+    return `${sections.map((section) => section.trimEnd()).join('\n\n')}\n`;
+  },
+  // The list of all nouns has only their names. Almost every verb has options.
+  subcommandTerm: (command) =>
+    command.parent?.parent === null
+      ? command.name()
+      : withoutAlias(command, USUAL.subcommandTerm(command)).replace(' [options]', ''),
+  commandUsage: (command) => withoutAlias(command, USUAL.commandUsage(command)),
+};
