@@ -67,7 +67,7 @@ let
       ExecStart=${shell "app" given.app}
       RuntimeDirectory=app
       ProtectSystem=strict
-      X-RestartIfChanged=${lib.boolToString given.restarts}
+      X-RestartIfChanged=${builtins.toJSON given.restarts}
     '';
   };
   etc = build "units" { } (
