@@ -63,6 +63,7 @@ async function firstVm(t: Test, manner: { width: number; keyboard: boolean }): P
   await me.press('Take snapshot');
   await me.fill({ Name: 'first' });
   await me.submit('snapshot', /Volumes: root/);
+  await me.follow('Snapshots', '.tabs');
   await me.sees('[aria-label=Snapshots] tr', /first.*ready/);
   await me.look('vm');
 

@@ -100,7 +100,7 @@ await t.test('a member changes the own project, on a phone', { timeout }, async 
   await me.fill({ Name: 'till' });
   await me.choose('Network', 'None');
   t.match((await me.submit('create-member', /Placement/)).lines, ['vm create shop.till']);
-  await show(me.page, '/vms/shop.db');
+  await show(me.page, '/vms/shop.db?tab=snapshots');
   await me.press('Restore');
   t.match(await me.dryRun(), /would fail.*stop/);
   await me.page.keyboard.press('Escape');
@@ -115,16 +115,16 @@ await t.test('a member changes the own project, on a phone', { timeout }, async 
   data.vm('shop.old');
   data.snapshot('shop.old', 'first');
   data.stop('shop.old');
-  await show(me.page, '/vms/shop.old');
+  await show(me.page, '/vms/shop.old?tab=snapshots');
   await me.press('Restore');
   await me.submit('restore-snapshot', /accept/);
   await me.follow('Backups');
   await me.press('Add schedule');
   await me.submit('schedule', /It covers shop\.db/);
   await me.sees('tr', /shop\.nightly.*7d,4w,12m/);
-  await me.press('Copy and checks');
+  await me.press('Edit schedule shop.nightly');
   await me.fill({ 'Test every': '30d' });
-  await me.submit('schedule-checks', /testDays/);
+  await me.submit('schedule-checks', /It covers shop\.db/);
   await me.sees('tr', /each VM every 30d, not passed yet/);
   t.equal(await me.page.getByRole('button', { name: 'Add target' }).count(), 0);
   t.same(me.errors, []);

@@ -58,8 +58,15 @@ export async function person(
   };
   const use = (element: Locator, by = 'Enter') =>
     keyboard ? reach(element).then(() => page.keyboard.press(by)) : element.click();
-  const press = (name: string, within = 'main') =>
-    use(page.locator(within).getByRole('button', { name, exact: true }).first());
+  const press = async (name: string, within = 'main') => {
+    const named = (includeHidden: boolean) =>
+      page.locator(within).getByRole('button', { name, exact: true, includeHidden });
+    const folded = named(true).and(page.locator('.bar .rare > :not(:visible)'));
+    await named(false).or(folded).first().waitFor({ state: 'attached' });
+    // On a phone, the rare buttons of a VM wait behind More.
+    if ((await named(false).count()) === 0) await use(page.locator('.bar .unfold'));
+    await use(named(false).first());
+  };
   const sees = (selector: string, hasText: string | RegExp) => page.locator(selector, { hasText }).first().waitFor();
   const look = async (name: string) => {
     await settled(page);

@@ -23,6 +23,7 @@ const PAGES: Readonly<Record<string, string>> = {
   ...Object.fromEntries(LISTS.map((name) => [name, `/${name}`])),
   vm: '/vms/shop.db',
   'vm-hardware': '/vms/shop.db?tab=hardware',
+  'vm-snapshots': '/vms/shop.db?tab=snapshots',
   'vm-pending': '/vms/analytics',
   'vm-failed': '/vms/wiki',
   'vm-build-log': '/vms/wiki?tab=logs&log=build',

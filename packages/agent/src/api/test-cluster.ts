@@ -173,6 +173,7 @@ export class TestHost implements ApiBackend {
     return { stream: near, startedAtMs: 1234 };
   };
   askGuest: ApiBackend['askGuest'] = async () => null;
+  guestMemory: ApiBackend['guestMemory'] = async () => undefined;
   poolUsage: ApiBackend['poolUsage'] = async () => [{ name: 'default', sizeBytes: 2 ** 30, freeBytes: 2 ** 29 }];
   usage: ApiBackend['usage'] = steadyMeter(() => this.cluster.state?.vmsOnHost(this.hostId) ?? []);
   history: ApiBackend['history'] = { read: async () => ({ archive: new Archive(), problems: [] }) };

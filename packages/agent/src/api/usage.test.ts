@@ -59,6 +59,17 @@ t.test('usage of the cluster, a host and a VM', async (t) => {
   t.same(namesOf(stuck), ['n1', 'blog.one']);
 });
 
+t.test("the usage has the guest's own figure of its memory, if it gives one", async (t) => {
+  const lab = await guarded(t);
+  for (const name of ['quiet', 'web']) lab.vm(name, PLAIN, 2);
+  lab.two.host.guestMemory = async ({ name }) => (name === 'web' ? 2 ** 25 : undefined);
+  const { items } = usageOf(await lab.root('GET', '/v1/usage'));
+  t.strictSame(Object.fromEntries(items.map((one) => [one.name, one.guestMemoryBytes])), {
+    quiet: undefined,
+    web: 2 ** 25,
+  });
+});
+
 t.test("a guest's report comes from its host, which cannot pass on control characters", async (t) => {
   const lab = await guarded(t);
   lab.vm('web', PLAIN, 2);

@@ -240,6 +240,7 @@ export class DaemonBackend implements ApiBackend {
   }
 
   readonly askGuest: ApiBackend['askGuest'] = (vm) => this.#daemon.driver.agents.report(vm);
+  readonly guestMemory: ApiBackend['guestMemory'] = (vm) => this.#daemon.driver.agents.usedMemory(vm);
 
   get usage(): ApiBackend['usage'] {
     return this.#daemon.driver.usage;

@@ -3,7 +3,7 @@ import type { VmView } from '@n3x/core/api/schemas';
 import type { BackupView, JobView, ScheduleView, TargetView } from '@n3x/core/api/vm-backup-routes';
 import { isAhead } from '@n3x/core/model/copies';
 import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
-import { clusterText, followUpText, keepText, passedText, progressText } from '../sdk/texts/backup-summary.ts';
+import { clusterText, followUpText, jobVm, keepText, passedText, progressText } from '../sdk/texts/backup-summary.ts';
 import { formatMemory } from '../sdk/texts/memory.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint } from '../terminal/terminal.ts';
@@ -129,7 +129,7 @@ export function jobTable(jobs: readonly JobView[], paint: Paint, nowMs: number, 
   const columns: Column<JobView>[] = [
     { head: 'JOB', cell: ({ name }) => name },
     { head: 'TYPE', cell: ({ type }) => type },
-    { head: 'VM', cell: ({ type, vm, creates }) => (type === 'test' ? vm : (creates?.name ?? vm)) ?? '-' },
+    { head: 'VM', cell: (job) => jobVm(job) ?? '-' },
     { head: 'TARGET', cell: ({ target }) => target ?? '-' },
     { head: 'BACKUP', cell: ({ backup }) => backup?.slice(0, 8) ?? '-', wide: true },
     { head: 'HOST', cell: ({ host }) => host, wide: true },

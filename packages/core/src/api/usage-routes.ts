@@ -31,6 +31,8 @@ export const vmUsageSchema = z.object({
   memoryMib: amount,
   /** Memory of the host that it occupies, with its hypervisor. */
   memoryBytes: amount,
+  /** Memory that the guest says it uses, without caches. It is its last figure. Absent without a balloon. */
+  guestMemoryBytes: amount.optional(),
   total: vmCountersSchema,
   /** Growth over the last seconds, so `cpuSeconds` is the number of busy cores. All null for a VM that has just started. */
   perSecond: vmCountersSchema,

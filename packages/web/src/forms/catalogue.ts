@@ -1,7 +1,8 @@
 /** All forms. They bring n3xctl's code for flags, so load this module on demand. */
 
+export { addSchedule, editSchedule } from './backup-schedule.ts';
 export { addTarget } from './backup-target.ts';
-export { addSchedule, backUp, restoreBackup, setFollowUps } from './backups.ts';
+export { backUp, restoreBackup } from './backups.ts';
 export { addDevice } from './devices.ts';
 export { openForm } from './dialog.ts';
 export { drain, startRollout } from './hosts.ts';
@@ -9,6 +10,7 @@ export { addImage } from './images.ts';
 export { createNetwork } from './networks.ts';
 export { acceptMachine } from './new-machine.ts';
 export { changeRole, createUser } from './users.ts';
+export { switchAvailability } from './vm/availability.ts';
 export { cloneVm, makeTemplate, renameVm } from './vm/clone.ts';
 export { createVm } from './vm/create.ts';
 export { addDisk, attachDisk, detachDisk, editDisk, growVolume, replacePeer } from './vm/disks.ts';

@@ -13,7 +13,7 @@ import { isOpen, SECTIONS } from './sections.ts';
 const RESULTS_MAX = 10;
 /** Words that lead to a tab, as in `logs web`. */
 const TABS: Readonly<Record<string, readonly string[]>> = {
-  vm: ['hardware', 'console', 'screen', 'logs', 'placement', 'builds'],
+  vm: ['hardware', 'console', 'screen', 'logs', 'snapshots', 'backups', 'placement', 'builds'],
   host: ['doctor', 'leftovers'],
 };
 

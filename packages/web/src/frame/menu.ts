@@ -11,6 +11,7 @@ import { figure } from '../parts/words.ts';
 import { openFinder } from './finder.ts';
 import { openHelp } from './keys.ts';
 import { isOpen, SECTIONS, type Section } from './sections.ts';
+import { useUnusedPaths } from './unused.ts';
 
 const THEMES = ['auto', 'dark', 'light'];
 
@@ -31,6 +32,8 @@ export function Menu({ current }: { current: Section | undefined }): View {
     '/vms': useCell(vms).data?.filter(isTroubled).length,
     '/hosts': status?.hosts.filter((host) => hostState(host)[0] === 'bad').length,
   };
+  const unused = useUnusedPaths();
+  const listed = SECTIONS.filter((one) => isOpen(one) && (one === current || !unused.includes(one.path)));
   useLayoutEffect(() => {
     // On a phone the menu is one line that scrolls.
     const chosen = document.querySelector<HTMLElement>('.menu [aria-current=page]');
@@ -54,7 +57,7 @@ export function Menu({ current }: { current: Section | undefined }): View {
     button('Skip to the content', () => document.querySelector('main')?.focus(), 'skip'),
     box('brand', h('span', { class: 'logo' }, 'n3x'), name !== 'n3x' && name),
     button(['Go to…', h('kbd', { class: 'roomy', 'aria-hidden': true }, ':')], openFinder, 'finder'),
-    h('nav', { class: 'menu', 'aria-label': 'Pages' }, SECTIONS.filter(isOpen).map(entry)),
+    h('nav', { class: 'menu', 'aria-label': 'Pages' }, listed.map(entry)),
     box(
       'preferences',
       h(Theme, null),

@@ -11,7 +11,6 @@ import { NetworksPage } from '../pages/networks.ts';
 import { LocksPage, ProjectsPage, SetsPage, TokensPage } from '../pages/plain-tables.ts';
 import { RolloutPage, RolloutsPage } from '../pages/rollouts.ts';
 import { SettingsPage } from '../pages/settings.ts';
-import { VmPage } from '../pages/vm/detail.ts';
 import { VmsPage } from '../pages/vm/list.ts';
 import { VolumesPage } from '../pages/volumes.ts';
 import { WhatIfPage } from '../pages/whatif.ts';
@@ -43,7 +42,13 @@ export const SECTIONS: readonly Section[] = [
     page: ClusterPage,
     icon: 'M6 2h4v4H6zM1.5 10h4v4h-4zM10.5 10h4v4h-4zM7 6l-3 4M9 6l3 4M6 12h4',
   },
-  { path: '/vms', title: 'VMs', page: VmsPage, detail: VmPage, icon: 'M8 1.5l6 3v7l-6 3l-6-3v-7zM2 4.5l6 3l6-3M8 8v6' },
+  {
+    path: '/vms',
+    title: 'VMs',
+    page: VmsPage,
+    detail: onDemand(null, async () => (await import('../pages/vm/detail.ts')).VmPage),
+    icon: 'M8 1.5l6 3v7l-6 3l-6-3v-7zM2 4.5l6 3l6-3M8 8v6',
+  },
   {
     path: '/hosts',
     title: 'Hosts',
@@ -89,24 +94,7 @@ export const SECTIONS: readonly Section[] = [
     wide: true,
     icon: 'M2 14v-4h4V6h4V2h4v12z',
   },
-  {
-    path: '/follows',
-    title: 'Follows',
-    page: onDemand(null, async () => (await import('../pages/later/follows.ts')).FollowsPage),
-    detail: onDemand(null, async () => (await import('../pages/later/follows.ts')).FollowPage),
-    wide: true,
-    icon: 'M5 8a3 3 0 1 0 6 0a3 3 0 1 0-6 0M1 8h4M11 8h4',
-  },
-  { path: '/sets', title: 'Sets', page: SetsPage, apart: true, icon: 'M2 6h8v8H2zM6 3V2h8v8h-1' },
-  { path: '/locks', title: 'Locks', page: LocksPage, wide: true, icon: 'M3 7h10v7H3zM5 7V5a3 3 0 0 1 6 0v2' },
-  { path: '/projects', title: 'Projects', page: ProjectsPage, icon: 'M2 3h4l2 2h6v8H2z' },
-  {
-    path: '/tokens',
-    title: 'Tokens',
-    page: TokensPage,
-    wide: true,
-    icon: 'M2 11a3 3 0 1 0 6 0a3 3 0 1 0-6 0M7 9l6-7M11 5l2 2',
-  },
+  { path: '/projects', title: 'Projects', page: ProjectsPage, apart: true, icon: 'M2 3h4l2 2h6v8H2z' },
   {
     path: '/users',
     title: 'Users',
@@ -116,6 +104,24 @@ export const SECTIONS: readonly Section[] = [
   },
   { path: '/audit', title: 'Audit', page: later('AuditPage'), governs: true, icon: 'M3 2h10v12H3zM6 5h4M6 8h4M6 11h2' },
   { path: '/settings', title: 'Settings', page: SettingsPage, icon: 'M2 5h12M2 11h12M6 3v4M10 9v4' },
+  // The menu has these only while they are in use. They are last, so that no other entry moves.
+  {
+    path: '/follows',
+    title: 'Follows',
+    page: onDemand(null, async () => (await import('../pages/later/follows.ts')).FollowsPage),
+    detail: onDemand(null, async () => (await import('../pages/later/follows.ts')).FollowPage),
+    wide: true,
+    icon: 'M5 8a3 3 0 1 0 6 0a3 3 0 1 0-6 0M1 8h4M11 8h4',
+  },
+  { path: '/sets', title: 'Sets', page: SetsPage, icon: 'M2 6h8v8H2zM6 3V2h8v8h-1' },
+  { path: '/locks', title: 'Locks', page: LocksPage, wide: true, icon: 'M3 7h10v7H3zM5 7V5a3 3 0 0 1 6 0v2' },
+  {
+    path: '/tokens',
+    title: 'Tokens',
+    page: TokensPage,
+    wide: true,
+    icon: 'M2 11a3 3 0 1 0 6 0a3 3 0 1 0-6 0M7 9l6-7M11 5l2 2',
+  },
 ];
 
 /** Whether the user may open a section. */

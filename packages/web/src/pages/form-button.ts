@@ -18,12 +18,14 @@ export interface Opener {
   readonly needs: string;
   readonly target?: Target;
   readonly primary?: boolean;
+  /** Makes it a switch in this position. Its form asks before anything changes. */
+  readonly isOn?: boolean;
   form(forms: typeof Forms): Form | Promise<Form>;
 }
 
 let hasStyle = false;
 
-function FormButton({ label, about, needs, target, primary, form }: Opener): View {
+function FormButton({ label, about, needs, target, primary, isOn, form }: Opener): View {
   const [loads, setLoads] = useState(false);
   if (!useMay(needs, target)) return null;
   const onClick = async () => {
@@ -40,6 +42,8 @@ function FormButton({ label, about, needs, target, primary, form }: Opener): Vie
     }
     setLoads(false);
   };
+  if (isOn !== undefined)
+    return h('button', { type: 'button', role: 'switch', 'aria-checked': isOn, 'aria-label': label, onClick });
   return h(
     'button',
     {

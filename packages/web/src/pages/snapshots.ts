@@ -55,7 +55,7 @@ function actions(one: SnapshotView): View {
       target,
       names: [one.id],
       confirm: {
-        verb: 'volume snapshot delete',
+        verb: `snapshot delete ${one.vm}`,
         effect: `n3x deletes the snapshot ${one.name} of ${one.vm}. You cannot undo this.`,
         danger: true,
       },
@@ -64,24 +64,27 @@ function actions(one: SnapshotView): View {
   ];
 }
 
+/** Whether a user or a schedule took it. The others serve replicas, moves and backups. */
+export const isShown = ({ purpose }: SnapshotView): boolean => purpose === 'user' || purpose === 'schedule';
+
+/** The button that takes a snapshot of a VM. */
+export const snapshotButton = (vm: string): View =>
+  formButton({
+    label: 'Take snapshot',
+    needs: 'snapshot.create',
+    target: projectTarget(vm),
+    form: (forms) => forms.snapshot(vm),
+  });
+
 /** The newest snapshots that users or schedules took, of one VM or of all. The list of all is absent while it is empty. */
 export function Snapshots({ vm }: { vm: string | undefined }): View {
   const { data, problem } = useRead('listSnapshots', { query: { ...LOCAL, ...(vm && { vm }) } }, ['snapshot', 'host']);
-  const all = data?.items.filter(({ purpose }) => purpose === 'user' || purpose === 'schedule') ?? [];
+  const all = data?.items.filter(isShown) ?? [];
   if (all.length === 0 && vm === undefined) return null;
   const ofVm = { head: 'VM', cell: (one: SnapshotView) => objectLink('vm', one.vm) };
   return card(
     'Snapshots',
-    [
-      all.length > SHOWN && dim(`the newest ${SHOWN} of ${all.length}`),
-      vm &&
-        formButton({
-          label: 'Take snapshot',
-          needs: 'snapshot.create',
-          target: projectTarget(vm),
-          form: (forms) => forms.snapshot(vm),
-        }),
-    ],
+    [all.length > SHOWN && dim(`the newest ${SHOWN} of ${all.length}`), vm && snapshotButton(vm)],
     table<SnapshotView>({
       label: 'Snapshots',
       rows: all.slice(-SHOWN).reverse(),

@@ -1,5 +1,6 @@
 /** The tabs of a page. Each one has its own address. */
 import { h } from 'preact';
+import { useLayoutEffect } from 'preact/hooks';
 import { useParameter } from '../live/address.ts';
 import type { View } from './elements.ts';
 
@@ -16,6 +17,15 @@ export interface Tab<T> {
 
 const nameOf = <T>({ name, title }: Tab<T>): string => name ?? title.toLowerCase();
 
+/** On a phone the tabs are one line that scrolls. */
+function Bar({ chosen, links }: { chosen: string; links: View }): View {
+  useLayoutEffect(() => {
+    const link = document.querySelector<HTMLElement>('.tabs [aria-current=page]');
+    link?.parentElement?.scrollTo(link.offsetLeft - innerWidth / 3, 0);
+  }, [chosen]);
+  return h('nav', { class: 'tabs', 'aria-label': 'Tabs' }, links);
+}
+
 /** The chosen tab, and the links to all of them. */
 export function useTabs<T>(tabs: readonly [Tab<T>, ...Tab<T>[]]): [Tab<T>, View] {
   const [name] = useParameter('tab');
@@ -25,5 +35,5 @@ export function useTabs<T>(tabs: readonly [Tab<T>, ...Tab<T>[]]): [Tab<T>, View]
     .map((tab) =>
       h('a', { href: `${location.pathname}?tab=${nameOf(tab)}`, 'aria-current': tab === chosen && 'page' }, tab.title),
     );
-  return [chosen, h('nav', { class: 'tabs', 'aria-label': 'Tabs' }, links)];
+  return [chosen, h(Bar, { chosen: nameOf(chosen), links })];
 }

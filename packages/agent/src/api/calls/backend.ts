@@ -185,6 +185,8 @@ export interface ApiBackend extends AccessHost {
   poolUsage(): Promise<PoolUsage[]>;
   /** What the guest of a VM on this host says; null without a process. Never rejects. */
   askGuest(vm: Vm): Promise<GuestReport | null>;
+  /** The bytes of memory that such a guest says it uses, if its balloon tells them. Never rejects. */
+  guestMemory(vm: Vm): Promise<number | undefined>;
   /** Only on a boot server. */
   readonly netboot?: Pick<BootServer, 'machines' | 'builds'> | undefined;
   readonly systems: HostSystems;

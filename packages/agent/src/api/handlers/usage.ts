@@ -25,11 +25,15 @@ const isHere = (call: AnyCall, host: Host): boolean => host.id === call.backend.
 
 /** The usage of this host, and of the running VMs in `vms`. */
 async function measure(call: AnyCall, host: Host, vms: readonly Vm[]): Promise<RouteResult<'getHostUsage'>> {
-  const interval = await call.backend.usage.interval();
-  const items = vms.flatMap((vm) => {
+  const [interval, said] = await Promise.all([
+    call.backend.usage.interval(),
+    Promise.all(vms.map((vm) => call.backend.guestMemory(vm))),
+  ]);
+  const items = vms.flatMap((vm, at) => {
     const rates = vmRates(interval, vm);
     const { vcpu, memoryMib } = vmResources(vm);
-    return rates === undefined ? [] : { name: vm.name, host: host.name, vcpu, memoryMib, ...rates };
+    const ofGuest = said[at] !== undefined && { guestMemoryBytes: said[at] };
+    return rates === undefined ? [] : { name: vm.name, host: host.name, vcpu, memoryMib, ...rates, ...ofGuest };
   });
   return { host: { name: host.name, ...hostRates(interval) }, items };
 }

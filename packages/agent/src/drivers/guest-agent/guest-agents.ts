@@ -6,12 +6,13 @@ import type { Keyed } from '@n3x/core/model/guest-keys';
 import type { DriverAction, ObservedKeys, ObservedVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { isUnderWay } from '@n3x/core/ports/live';
+import { withDeadline } from '../../base/waiting.ts';
 import { CommandRefused } from '../qmp/request.ts';
 import { AgentFailure } from './client.ts';
 import { setClock } from './clock.ts';
 import { setKeys } from './keys.ts';
 import { findOpenPort, type GuestProcess, leaveAgent, withAgent } from './port.ts';
-import { askGuest } from './report.ts';
+import { askGuest, memoryByBalloon } from './report.ts';
 
 /** Time in ms for one attempt at a clock. */
 const CLOCK_MS = 15_000;
@@ -19,6 +20,12 @@ const CLOCK_MS = 15_000;
 const CLOCK_ATTEMPTS = 8;
 /** Time in ms between two polls for an agent, while keys wait for one. */
 const PORT_POLL_MS = 15_000;
+/** A balloon gets new figures this often, in ms. */
+const BALLOON_MS = 10_000;
+/** Balloons that are read at the same time. The others keep their last figure until a later request. */
+const BALLOONS_MAX = 32;
+/** Time in ms that a request waits for a new figure. */
+const BALLOON_WAIT_MS = 100;
 
 /** What is known about one process. Times are from `performance.now()`. */
 interface Guest extends GuestProcess {
@@ -32,6 +39,10 @@ interface Guest extends GuestProcess {
   keysProblem?: string | undefined;
   isSettingKeys?: boolean;
   portLookMs?: number;
+  isPaused?: boolean;
+  /** The bytes of memory that it last said it uses, and when it was last asked. */
+  usedBytes?: number | undefined;
+  balloonAskedMs?: number;
   /** The report in progress, and the generation of the keys that it judges. */
   report?: { generation: number | undefined; answer: Promise<GuestReport> } | undefined;
 }
@@ -57,6 +68,7 @@ export class GuestAgents {
   readonly #guests = new Map<string, Guest>();
   readonly #journal: Pick<JournalPort, 'log'>;
   readonly #onChange: () => void;
+  #balloonReads = 0;
 
   /** `onChange` asks for a new poll of the host. */
   constructor(journal: Pick<JournalPort, 'log'>, onChange: () => void) {
@@ -72,7 +84,8 @@ export class GuestAgents {
       if (vm.process === undefined || vm.managed === undefined) return vm;
       const guest = this.#of({ name: vm.name, pid: vm.process.pid });
       guest.uid = vm.managed.uid;
-      if (vm.frozen === true || vm.runState !== undefined || isUnderWay(vm.transfer)) this.notePause(guest, true);
+      guest.isPaused = vm.frozen === true || vm.runState !== undefined || isUnderWay(vm.transfer);
+      if (guest.isPaused) this.notePause(guest, true);
       else {
         if (guest.clock !== undefined) void this.#setClock(guest);
         if (guest.keys?.state === 'noAgent') void this.#lookForAgent(guest);
@@ -127,6 +140,18 @@ export class GuestAgents {
     return await guest.report.answer;
   }
 
+  /** The bytes of memory that a guest says it uses. Only requests read its balloon, and a busy QEMU delays none. Never rejects. */
+  async usedMemory({ name, uid }: { readonly name: string; readonly uid: string }): Promise<number | undefined> {
+    const guest = this.#guests.get(name);
+    if (guest?.uid !== uid || guest.isPaused) return undefined;
+    const ageMs = performance.now() - (guest.balloonAskedMs ?? Number.NEGATIVE_INFINITY);
+    if (ageMs >= BALLOON_MS && this.#balloonReads < BALLOONS_MAX) {
+      const reading = this.#readBalloon(guest);
+      await withDeadline(reading, BALLOON_WAIT_MS, 'reading a balloon', () => undefined).catch(() => undefined);
+    }
+    return guest.usedBytes;
+  }
+
   /** Ends all work. */
   close(): void {
     for (const guest of this.#guests.values()) this.#forget(guest);
@@ -143,6 +168,14 @@ export class GuestAgents {
     this.#guests.delete(guest.name);
     guest.clock = undefined;
     leaveAgent(guest.pid);
+  }
+
+  async #readBalloon(guest: Guest): Promise<void> {
+    guest.balloonAskedMs = performance.now();
+    this.#balloonReads += 1;
+    const memory = await memoryByBalloon(guest.pid).catch(() => undefined);
+    this.#balloonReads -= 1;
+    guest.usedBytes = memory && Math.max(0, memory.totalBytes - memory.freeBytes);
   }
 
   async #lookForAgent(guest: Guest): Promise<void> {

@@ -23,7 +23,7 @@ const statsSchema = z.object({
 });
 
 /** Needs no agent. Rejects if QEMU is busy or has no balloon. */
-async function memoryByBalloon(pid: number): Promise<GuestReport['memory']> {
+export async function memoryByBalloon(pid: number): Promise<GuestReport['memory']> {
   const socket = await controlSocket(pid);
   if (socket === undefined) return undefined;
   using qmp = await Qmp.open(socket, QEMU_MS);

@@ -8,11 +8,9 @@ import { scheduleTable, scheduleText, targetTable } from '../../output/backup-te
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import {
-  followUpChanges,
-  readKeep,
-  readSelect,
-  readTimes,
+  type ScheduleChangeFlags,
   type ScheduleFlags,
+  scheduleChanges,
   scheduleRequest,
 } from '../../sdk/requests/schedule-request.ts';
 import { formatTime } from '../../sdk/texts/age.ts';
@@ -96,20 +94,12 @@ export async function addSchedule(
 export async function setSchedule(
   context: Context,
   [given = '']: readonly string[],
-  flags: Partial<Omit<ScheduleFlags, 'quiesce'>> & { readonly quiesce?: boolean; readonly yes?: true },
+  flags: ScheduleChangeFlags & { readonly yes?: true },
 ): Promise<void> {
   context.refuseStale();
   const name = vmNameIn(context.project, given);
-  const { select = [], at, keep, timeZone, quiesce, target } = flags;
-  const body = {
-    ...(target === undefined ? {} : { target }),
-    ...(select.length === 0 ? {} : { select: readSelect(select) }),
-    ...(at === undefined ? {} : { at: readTimes(at) }),
-    ...(keep === undefined ? {} : { keep: readKeep(keep) }),
-    ...(timeZone === undefined ? {} : { timeZone }),
-    ...(quiesce === undefined ? {} : { quiesce }),
-    ...followUpChanges(flags),
-  };
+  const { keep } = flags;
+  const body = scheduleChanges(flags);
   if (Object.keys(body).length === 0) throw new UsageError('say what to change, for example --at 03:30');
   const loss = `Deleting the backups of schedule ${name} beyond --keep ${keep}.`;
   if (keep !== undefined) await agree(context, loss, name, flags.yes === true);

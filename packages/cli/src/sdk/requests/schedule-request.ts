@@ -7,7 +7,7 @@ import { UsageError } from '../errors/usage-error.ts';
 import { parseLabels } from './labels.ts';
 
 /** The flags for the copy, the checks and the tests. `false` turns one off. */
-export type FollowUpFlags = Readonly<Partial<Record<'copyTo' | 'verify' | 'test', string | false | undefined>>>;
+type FollowUpFlags = Readonly<Partial<Record<'copyTo' | 'verify' | 'test', string | false | undefined>>>;
 
 /** Flags of a schedule, as written. */
 export interface ScheduleFlags extends FollowUpFlags {
@@ -25,7 +25,7 @@ export function localZone(): string {
 }
 
 /** Reads `--at`. Throws `UsageError`. */
-export function readTimes(text: string): string[] {
+function readTimes(text: string): string[] {
   const times = text.split(',').map(plainTime);
   const wrong = times.find((time) => !/^(?:[01]\d|2[0-3])(?::[0-5]\d){1,2}$/.test(time));
   if (wrong !== undefined) throw new UsageError(`--at: "${wrong}" is no time of the day: write one like 02:30`);
@@ -33,14 +33,14 @@ export function readTimes(text: string): string[] {
 }
 
 /** Reads `--keep`. Throws `UsageError`. */
-export function readKeep(text: string): Retention {
+function readKeep(text: string): Retention {
   const keep = parseRetention(text);
   if (!keep.ok) throw new UsageError(`--keep: ${keep.reason}`);
   return keep.retention;
 }
 
 /** Reads `--select`. Throws `UsageError`. */
-export function readSelect(given: readonly string[]): Record<string, string> {
+function readSelect(given: readonly string[]): Record<string, string> {
   return parseLabels(
     '--select',
     given.flatMap((pairs) => (pairs === '' ? [] : pairs.split(','))),
@@ -55,11 +55,28 @@ function readDays(flag: string, text: string): number {
 }
 
 /** The changes that these flags ask for. Throws `UsageError` that names the flag. */
-export function followUpChanges({ copyTo, verify, test }: FollowUpFlags): RouteBodyInput<'setBackupSchedule'> {
+function followUpChanges({ copyTo, verify, test }: FollowUpFlags): RouteBodyInput<'setBackupSchedule'> {
   return {
     ...(copyTo !== undefined && { copyTo: copyTo === false ? null : copyTo }),
     ...(verify !== undefined && { verifyDays: verify === false ? null : readDays('verify', verify) }),
     ...(test !== undefined && { testDays: test === false ? null : readDays('test', test) }),
+  };
+}
+
+/** Flags that change a schedule. */
+export type ScheduleChangeFlags = Partial<Omit<ScheduleFlags, 'quiesce'>> & { readonly quiesce?: boolean };
+
+/** The request that changes a schedule. Throws `UsageError` that names the flag. */
+export function scheduleChanges(flags: ScheduleChangeFlags): RouteBodyInput<'setBackupSchedule'> {
+  const { select = [], at, keep, timeZone, quiesce, target } = flags;
+  return {
+    ...(target === undefined ? {} : { target }),
+    ...(select.length === 0 ? {} : { select: readSelect(select) }),
+    ...(at === undefined ? {} : { at: readTimes(at) }),
+    ...(keep === undefined ? {} : { keep: readKeep(keep) }),
+    ...(timeZone === undefined ? {} : { timeZone }),
+    ...(quiesce === undefined ? {} : { quiesce }),
+    ...followUpChanges(flags),
   };
 }
 

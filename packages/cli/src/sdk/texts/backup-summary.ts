@@ -19,6 +19,11 @@ export function keepText(keep: ScheduleView['settings']['keep']): string {
   return UNITS.flatMap(([unit, letter]) => (keep[unit] ? `${keep[unit]}${letter}` : [])).join(',');
 }
 
+/** The VM that a job is about. A test boots a copy under a made-up name, which tells nobody anything. */
+export function jobVm({ type, vm, creates }: JobView): string | undefined {
+  return type === 'test' ? vm : (creates?.name ?? vm);
+}
+
 function doingText({ state, host, waitsFor, paused }: JobView): string {
   if (state !== 'waiting') return `runs on ${host}`;
   if (waitsFor?.name !== undefined) return `waits for job ${waitsFor.name} (${waitsFor.type})`;

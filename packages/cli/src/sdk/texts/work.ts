@@ -10,6 +10,7 @@ import type { SetView } from '@n3x/core/api/set-routes';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
+import { jobVm } from './backup-summary.ts';
 import { installText } from './install-text.ts';
 
 /** The objects that can have work, by their kind in a watch. */
@@ -151,10 +152,11 @@ function ofSnapshot({ id: name, state, vm, hosts, atMs: sinceMs }: SnapshotView)
   return { name, work, host: busy?.host ?? null, detail: busy?.problem ?? `of ${vm}`, sinceMs };
 }
 
-function ofJob({ name, type, state, host, vm, creates, target, progress, createdAtMs: sinceMs }: JobView): Found {
+function ofJob(job: JobView): Found {
+  const { name, type, state, host, target, progress, createdAtMs: sinceMs } = job;
   if (state !== 'waiting' && state !== 'running') return undefined;
   const done = progress === undefined ? '' : `, ${Math.floor(progress.percent)}%`;
-  const detail = `of ${creates?.name ?? vm ?? target}${done}${state === 'waiting' ? ', queued' : ''}`;
+  const detail = `of ${jobVm(job) ?? target}${done}${state === 'waiting' ? ', queued' : ''}`;
   return { name, work: type, host, detail, sinceMs };
 }
 

@@ -7,6 +7,7 @@ import { namingFlags, vmRequest } from '@n3x/cli/sdk/requests/vm-request';
 import { filesText } from '@n3x/cli/sdk/texts/guest-text';
 import { localImageName } from '@n3x/core/model/image-names';
 import { call, LOCAL } from '../../api/client.ts';
+import { seesCluster } from '../../live/caller.ts';
 import { checkPassword, NAME, passwordFields, projectChoice } from '../common-fields.ts';
 import { type Field, type Flags, type Form, lineOf, NO_FILES, type Option, type Step, type Values } from '../form.ts';
 import { CATALOGUE, FILE, imageOptions, uploadStep } from '../images.ts';
@@ -55,7 +56,18 @@ function sourceFields({ from = 'image', ...entered }: Values, disks: Option[], i
   ];
 }
 
-function guestFields({ from = 'image', os, link, password }: Values, networks: Option[]): (Field | false)[] {
+/** The choice for the home network: a bridge of the hosts without VLANs. Guests there are reached like any other machine. */
+async function homeNetwork(): Promise<string | undefined> {
+  const all = seesCluster() ? (await call('listNetworks', { query: LOCAL })).items : [];
+  const home = all.find(({ spec: { link } }) => link?.bridge !== undefined && (link.vlan ?? link.trunk) === undefined);
+  return home && `network=${home.name}`;
+}
+
+function guestFields(
+  { from = 'image', os, link, password }: Values,
+  networks: Option[],
+  home?: string,
+): (Field | false)[] {
   if (from === 'flake') return [];
   const isWindows = from === 'iso' && os === 'windows';
   const disk = from === 'image' ? { placeholder: '10G' } : { initial: isWindows ? '80G' : '20G', placeholder: 'none' };
@@ -67,6 +79,7 @@ function guestFields({ from = 'image', os, link, password }: Values, networks: O
       name: 'link',
       label: 'Network',
       options: [...networks, ['none', 'None'], [OTHER, 'Other…']],
+      initial: home,
       hint: 'The tab Hardware changes it later, and adds further networks.',
     },
     link === OTHER && {
@@ -135,10 +148,11 @@ function createStep(name: string, flags: Flags, values: Values, beside: (image: 
 
 /** `vm create`, after `image create` for a file. */
 export async function createVm(): Promise<Form> {
-  const [project, images, networks] = await Promise.all([
+  const [project, images, networks, home] = await Promise.all([
     projectChoice('vm.create'),
     call('listImages', { query: LOCAL }),
     networkOptions(),
+    homeNetwork(),
   ]);
   let last: { password: string; hash: Promise<string> } | undefined;
   const hashOf = ({ password, again }: Values) => {
@@ -157,7 +171,7 @@ export async function createVm(): Promise<Form> {
         NAME,
         project.field,
         ...sourceFields(entered, known('disk'), known('iso')),
-        ...guestFields(entered, networks),
+        ...guestFields(entered, networks, home),
         start,
       ];
       // The choice of a network stands for --net.

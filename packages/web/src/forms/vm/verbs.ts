@@ -28,7 +28,7 @@ export const migrate = (name: string, from: string | null): Form => ({
   },
 });
 
-/** `vm snapshot`. */
+/** `snapshot create`. */
 export const snapshot = (vm: string): Form => ({
   title: `Take a snapshot of ${vm}`,
   submit: 'Take snapshot',
@@ -38,7 +38,7 @@ export const snapshot = (vm: string): Form => ({
     const quiesce = checked(values.quiesce);
     return [
       step(
-        lineOf('vm snapshot', name ? [vm, name] : [vm], { quiesce }),
+        lineOf('snapshot create', name ? [vm, name] : [vm], { quiesce }),
         'snapshotVm',
         () => ({ params: { name: vm }, body: { name, quiesce } }),
         (answer) => ({ effects: [`Volumes: ${answer.snapshot.volumes.map((one) => one.name).join(', ')}`] }),
@@ -47,18 +47,17 @@ export const snapshot = (vm: string): Form => ({
   },
 });
 
-/** `vm rollback --with-data`. */
+/** `snapshot restore`. */
 export const restoreSnapshot = ({ vm, id, name }: SnapshotView): Form => ({
   title: `Restore ${vm} to ${name}`,
   submit: 'Restore',
   intro: 'The VM must be stopped, and stays so. Nothing is overwritten: its present volumes are kept, detached.',
   fields: () => [{ name: 'keepBuild', label: 'Restore only the data, and keep its present settings', type: 'check' }],
   steps: ({ keepBuild }) => [
-    step(
-      lineOf('vm rollback', [vm], { withData: true, snapshot: id, keepBuild: checked(keepBuild) }),
-      'restoreVm',
-      () => ({ params: { name: vm }, body: { snapshot: id, withBuild: !keepBuild } }),
-    ),
+    step(lineOf('snapshot restore', [vm, id], { keepBuild: checked(keepBuild) }), 'restoreVm', () => ({
+      params: { name: vm },
+      body: { snapshot: id, withBuild: !keepBuild },
+    })),
   ],
 });
 

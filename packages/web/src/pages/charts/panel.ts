@@ -74,7 +74,7 @@ interface CardProps {
 
 /** A chart. Its figures in words are those under the pointer, or else the present ones and those of the whole span. */
 function resourceCard({ resource, series, present, pointedMs, point }: CardProps): View {
-  const { title, lines, full, remark, format } = resource;
+  const { title, lines, full, remark, lead, format } = resource;
   const pointed = series.points.find(({ atMs }) => atMs === pointedMs);
   const curves = lines.map(([metric]) => curveOf(series.points, metric));
   const figures = lines.map(([metric, name], at) => {
@@ -101,7 +101,11 @@ function resourceCard({ resource, series, present, pointedMs, point }: CardProps
     'div',
     { class: 'card', key: title },
     dim(title, pointed && ` at ${momentText(pointed.atMs, series.stepSeconds < 60)}`),
-    box('lines', figures),
+    box(
+      'lines',
+      lead && box('line', box('', h('b', null, format(lead[0])), ' ', dim(lead[1])), dim('used now, says the guest')),
+      figures,
+    ),
     h(Chart, { curves, gaps: gapsOf(series), full, format, point }),
   );
 }

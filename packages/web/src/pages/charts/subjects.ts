@@ -15,6 +15,8 @@ export interface Resource {
   /** The value axis reaches at least this far. */
   readonly full: number;
   readonly remark?: string | undefined;
+  /** A present figure that has no line and stands first, with its remark. */
+  readonly lead?: readonly [value: number, remark: string] | undefined;
   /** Set for the chart of a pool, whose figures are not among those of its host. */
   readonly own?: { readonly series: Series; readonly present: Values };
   format(value: number): string;
@@ -50,12 +52,12 @@ function cpu(cpus: number | undefined, noun: string): Resource {
   return { title: 'CPU', lines: [['busyCpus']], full, remark, format: (busy) => `${Math.round((100 * busy) / full)}%` };
 }
 
-function space(title: string, metric: Metric, size: number | undefined, note = ''): Resource {
+function space(title: string, metric: Metric, size: number | undefined): Resource {
   return {
     title,
     lines: [[metric]],
     full: size || 1,
-    remark: size ? `of ${bytes(size)}${note}` : undefined,
+    remark: size ? `of ${bytes(size)}` : undefined,
     format: bytes,
   };
 }
@@ -64,11 +66,12 @@ const vm: Subject = {
   async measure(name, signal) {
     const { usage } = await call('getVmUsage', { params: { name } }, signal);
     if (usage === null) return {};
-    const { perSecond: rates, memoryBytes, memoryMib, vcpu } = usage;
+    const { perSecond: rates, memoryBytes, guestMemoryBytes = null, memoryMib, vcpu } = usage;
     const all = {
       vcpu,
       memoryMib,
       memoryBytes,
+      guestMemoryBytes,
       busyCpus: rates.cpuSeconds,
       diskReadBytesPerSecond: rates.diskReadBytes,
       diskWrittenBytesPerSecond: rates.diskWrittenBytes,
@@ -81,9 +84,13 @@ const vm: Subject = {
     const past = await call('getVmUsageHistory', { params: { name }, query: { seconds } }, signal);
     return { ...past, sizes: { vcpu: past.vcpu, memoryMib: past.memoryMib }, pools: [] };
   },
-  resources: ({ vcpu, memoryMib = 0 }) => [
+  resources: ({ vcpu, memoryMib = 0, guestMemoryBytes }) => [
     cpu(vcpu, 'vCPU'),
-    space('Memory', 'memoryBytes', memoryMib * 2 ** 20, ', with its hypervisor'),
+    {
+      ...space('Memory', 'memoryBytes', memoryMib * 2 ** 20),
+      lines: [['memoryBytes', 'on its host']],
+      lead: guestMemoryBytes === undefined ? undefined : [guestMemoryBytes, `of ${bytes(memoryMib * 2 ** 20)}`],
+    },
     {
       title: 'Disk',
       lines: [

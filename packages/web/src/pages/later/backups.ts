@@ -1,6 +1,6 @@
 /** Backups with their jobs, schedules and targets. */
 import { formatSpan } from '@n3x/cli/sdk/texts/age';
-import { clusterText, followUpText, keepText, progressText } from '@n3x/cli/sdk/texts/backup-summary';
+import { clusterText, followUpText, jobVm, keepText, progressText } from '@n3x/cli/sdk/texts/backup-summary';
 import type { BackupView, JobView, ScheduleView, TargetView } from '@n3x/core/api/vm-backup-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';
@@ -87,7 +87,7 @@ function jobsCard(jobs: readonly JobView[]): View {
         rows,
         id: (one) => one.name,
         columns: [
-          { head: 'Job', cell: (one) => `${one.type} ${one.creates?.name ?? one.vm ?? one.target}` },
+          { head: 'Job', cell: (one) => `${one.type} ${jobVm(one) ?? one.target}` },
           {
             head: 'State',
             cell: ({ state }) => badge(state === 'done' ? 'good' : state === 'failed' ? 'bad' : 'busy', state),
@@ -111,9 +111,13 @@ function jobsCard(jobs: readonly JobView[]): View {
   );
 }
 
+function timesCell({ settings, nextAtMs }: ScheduleView): View {
+  return [some(settings.at), ' ', dim(settings.timeZone), box('dim', `next in ${formatSpan(nextAtMs - Date.now())}`)];
+}
+
 function followUpsCell(schedule: ScheduleView): View {
   return schedule.followUps?.map((one) =>
-    h('div', null, one.problem ? badge('bad', one.type) : one.type, ' ', followUpText(schedule, one, Date.now())),
+    box('dim', one.problem ? badge('bad', one.type) : one.type, ' ', followUpText(schedule, one, Date.now())),
   );
 }
 
@@ -121,10 +125,11 @@ function scheduleActions(schedule: ScheduleView, targets: readonly string[]): Vi
   const { name } = schedule;
   return [
     formButton({
-      label: 'Copy and checks',
+      label: 'Edit',
+      about: `schedule ${name}`,
       needs: 'backupschedule.set',
       target: projectTarget(name),
-      form: (forms) => forms.setFollowUps(schedule, targets),
+      form: (forms) => forms.editSchedule(schedule, targets),
     }),
     action({
       label: 'Delete',
@@ -158,12 +163,10 @@ function Schedules({ vm, targets }: { vm: string | undefined; targets: readonly 
         empty: h('p', { class: 'dim' }, `No schedule backs up ${vm ?? 'your VMs'}.`),
         columns: [
           { head: 'Name', cell: (one) => one.name },
-          { head: 'At', cell: ({ settings }) => [settings.at.join(', '), ' ', dim(settings.timeZone)] },
-          { head: 'Next', cell: (one) => `in ${formatSpan(one.nextAtMs - Date.now())}` },
+          { head: 'At', cell: timesCell },
           { head: 'Keep', cell: ({ settings }) => keepText(settings.keep) },
           { head: 'Target', cell: ({ settings }) => settings.target },
-          { head: 'VMs', classes: 'prose named', cell: (one) => some(one.vms) || 'none' },
-          { head: 'Checks', classes: 'prose', cell: followUpsCell },
+          { head: 'VMs', classes: 'prose named', cell: (one) => [some(one.vms) || 'none', followUpsCell(one)] },
           actionColumn<ScheduleView>((one) => scheduleActions(one, targets)),
         ],
       }),

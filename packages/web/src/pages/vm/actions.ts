@@ -1,15 +1,18 @@
 /** What a user can do with one VM, or with many. */
 
 import type { VmBrief } from '@n3x/core/api/brief';
+import { h } from 'preact';
+import { useState } from 'preact/hooks';
 import { call } from '../../api/client.ts';
+import { useMay } from '../../live/caller.ts';
 import { action } from '../../parts/action.ts';
-import type { View } from '../../parts/elements.ts';
+import { box, type View } from '../../parts/elements.ts';
 import { formButton } from '../form-button.ts';
 
 type Subject = Pick<VmBrief, 'name' | 'project' | 'power' | 'phase' | 'hostName' | 'movingTo'>;
 
-/** The buttons for some VMs. Each acts only on those that it can change. `deleted` is called after a deletion. */
-export function vmActions(vms: readonly Subject[], deleted: () => void): View {
+/** The buttons for some VMs. Each acts only on those that it can change. `deleted` is called after a deletion, and `more` stands before Delete. */
+export function vmActions(vms: readonly Subject[], deleted: () => void, more?: View): View {
   const [first] = vms;
   if (first === undefined) return null;
   const alone = vms.length === 1;
@@ -35,16 +38,6 @@ export function vmActions(vms: readonly Subject[], deleted: () => void): View {
       run: (name) => call('restartVm', { params: { name } }),
     }),
     action({
-      ...those(({ power, hostName }) => power === 'running' && hostName !== null),
-      label: 'Reset',
-      needs: 'vm.restart',
-      confirm: {
-        verb: 'vm reset',
-        effect: `${guest} is killed and boots again. It loses unsaved data, as in a power cut.`,
-      },
-      run: (name) => call('restartVm', { params: { name }, query: { force: 'true' } }),
-    }),
-    action({
       ...those(({ power, phase }) => power === 'running' || phase === 'stopping'),
       label: 'Stop',
       needs: 'vm.stop',
@@ -55,34 +48,57 @@ export function vmActions(vms: readonly Subject[], deleted: () => void): View {
       },
       run: (name, force) => call('stopVm', { params: { name }, query: force ? { force: 'true' } : {} }),
     }),
-    alone &&
-      first.hostName !== null &&
-      first.movingTo === undefined &&
-      first.phase !== 'lost' &&
-      formButton({
-        label: 'Migrate',
-        needs: 'vm.migrate',
-        target,
-        form: (forms) => forms.migrate(first.name, first.hostName),
-      }),
     action({
       ...those(({ movingTo }) => movingTo !== undefined),
       label: 'Cancel migration',
       needs: 'vm.migrate',
       run: (name) => call('cancelMigration', { params: { name } }),
     }),
-    action({
-      ...those(() => true),
-      label: 'Delete',
-      needs: 'vm.delete',
-      confirm: {
-        verb: 'vm delete',
-        effect: `${guest} stops. n3x deletes it, and the data on all volumes that you do not keep. You cannot undo this.`,
-        option: ['Keep the volumes', '--keep-volumes'],
-        danger: true,
-      },
-      run: (name, keep) => call('deleteVm', { params: { name }, query: keep ? { keepVolumes: 'true' } : {} }),
-      done: deleted,
-    }),
+    box(
+      'rare',
+      action({
+        ...those(({ power, hostName }) => power === 'running' && hostName !== null),
+        label: 'Reset',
+        needs: 'vm.restart',
+        confirm: {
+          verb: 'vm reset',
+          effect: `${guest} is killed and boots again. It loses unsaved data, as in a power cut.`,
+        },
+        run: (name) => call('restartVm', { params: { name }, query: { force: 'true' } }),
+      }),
+      alone &&
+        first.hostName !== null &&
+        first.movingTo === undefined &&
+        first.phase !== 'lost' &&
+        formButton({
+          label: 'Migrate',
+          needs: 'vm.migrate',
+          target,
+          form: (forms) => forms.migrate(first.name, first.hostName),
+        }),
+      more,
+      action({
+        ...those(() => true),
+        label: 'Delete',
+        needs: 'vm.delete',
+        confirm: {
+          verb: 'vm delete',
+          effect: `${guest} stops. n3x deletes it, and the data on all volumes that you do not keep. You cannot undo this.`,
+          option: ['Keep the volumes', '--keep-volumes'],
+          danger: true,
+        },
+        run: (name, keep) => call('deleteVm', { params: { name }, query: keep ? { keepVolumes: 'true' } : {} }),
+        done: deleted,
+      }),
+    ),
   ];
+}
+
+/** The buttons on the page of a VM. On a phone, the rare ones wait behind a button. */
+export function VmActionBar({ vm, more, deleted }: { vm: Subject; more: View; deleted(): void }): View {
+  const [isOpen, setOpen] = useState(false);
+  // Whoever may not even restart it has too few buttons to fold any.
+  const folds = useMay('vm.restart', { project: vm.project, name: vm.name });
+  const toggle = { type: 'button', class: 'unfold', 'aria-expanded': isOpen, onClick: () => setOpen(!isOpen) } as const;
+  return box('actions', vmActions([vm], deleted, more), folds && h('button', toggle, isOpen ? 'Less' : 'More'));
 }

@@ -45,10 +45,12 @@ export function useVmColumns(all: readonly VmBrief[], host?: string): Column<VmB
       : [`${Math.round((100 * cores) / vm.vcpu)}%`, dim(` of ${vm.vcpu}`)];
   };
   const memory = (vm: VmBrief): View => {
-    const taken = used(vm)?.memoryBytes;
+    const { memoryBytes, guestMemoryBytes } = used(vm) ?? {};
     const size = roughSizeMib(vm.memoryMib);
-    if (taken === undefined) return dim(size);
-    return h('span', { title: 'What it takes on its host, with its hypervisor' }, bytes(taken), dim(` of ${size}`));
+    if (memoryBytes === undefined) return dim(size);
+    const title = `It has ${size}, and takes ${bytes(memoryBytes)} on its host, with its hypervisor`;
+    if (guestMemoryBytes === undefined) return h('span', { title }, bytes(memoryBytes), dim(' on host'));
+    return h('span', { title }, bytes(guestMemoryBytes), dim(` of ${size}`));
   };
   const has = useMemo(() => ({ reach: all.some(reachText), labels: all.some(labelsText) }), [all]);
   const columns: (Column<VmBrief> | false)[] = [
@@ -67,7 +69,7 @@ export function useVmColumns(all: readonly VmBrief[], host?: string): Column<VmB
       head: 'Memory',
       classes: 'number amount minor',
       cell: memory,
-      sort: (vm) => -(used(vm)?.memoryBytes ?? -1 / vm.memoryMib),
+      sort: (vm) => -(used(vm)?.guestMemoryBytes ?? used(vm)?.memoryBytes ?? -1 / vm.memoryMib),
     },
     has.reach && { head: 'Addresses, ports', classes: 'address lines minor', cell: reachText },
     has.labels && { head: 'Labels', classes: 'lines minor', cell: labelsText },

@@ -1,12 +1,11 @@
 /** The page of one VM. */
 
 import { formatSpan } from '@n3x/cli/sdk/texts/age';
-import { portText } from '@n3x/cli/sdk/texts/attachment-text';
 import { countdownText } from '@n3x/cli/sdk/texts/failover-text';
 import { cpuText, moveFields, moveText } from '@n3x/cli/sdk/texts/move-text';
 import { standbyText } from '@n3x/cli/sdk/texts/standby-text';
+import type { GuestReport } from '@n3x/core/api/guest-routes';
 import type { VmView } from '@n3x/core/api/schemas';
-import { addressTexts } from '@n3x/core/model/allocated-texts';
 import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { killedText } from '@n3x/core/model/killed-text';
 import { roughSizeMib } from '@n3x/core/model/quantity';
@@ -39,9 +38,10 @@ import { useTabs } from '../../parts/tabs.ts';
 import { count } from '../../parts/words.ts';
 import { LastEvents } from '../events/table.ts';
 import { formButton, type Opener } from '../form-button.ts';
+import type { SummaryProps } from '../later/vm-summary.ts';
 import { replicaState, Snapshots } from '../snapshots.ts';
 import { Usage } from '../usage.ts';
-import { vmActions } from './actions.ts';
+import { VmActionBar } from './actions.ts';
 import { Builds } from './builds.ts';
 import { ifHostDies } from './if-host-dies.ts';
 import { sourceFields } from './machine.ts';
@@ -49,7 +49,8 @@ import { Placement } from './placement.ts';
 
 const Console = onDemand<{ name: string }>('terminal', async () => (await import('./terminal.ts')).Console);
 const Screen = onDemand<{ vm: VmView; runs: boolean }>('screen', async () => (await import('./screen/view.ts')).Screen);
-const Guest = onDemand<{ name: string }>(null, async () => (await import('../later/guest.ts')).Guest);
+const Guest = onDemand<{ guest: GuestReport }>(null, async () => (await import('../later/guest.ts')).Guest);
+const Summary = onDemand<SummaryProps>('summary', async () => (await import('../later/vm-summary.ts')).Summary);
 const Hardware = onDemand<{ vm: VmView }>(null, async () => (await import('../later/hardware.ts')).Hardware);
 const Backups = onDemand<{ vm: string }>(null, async () => (await import('../later/pages.ts')).Backups);
 
@@ -78,6 +79,17 @@ function templateButton(vm: VmView): View {
   if (spec.source.kind !== 'inline' || spec.source.boot === undefined || volumes.every(isMachineVolume)) return null;
   const form: Opener['form'] = (forms) => forms.makeTemplate(vm);
   return formButton({ label: 'Make a template', needs: 'vm.export', target: { name }, form });
+}
+
+function settingButtons(vm: VmView): View {
+  const { name, memberOf } = vm;
+  const target = { name };
+  return [
+    !memberOf && formButton({ label: 'Edit', needs: 'vm.update', target, form: (forms) => forms.editVm(vm) }),
+    formButton({ label: 'Clone', needs: 'vm.clone', target, form: (forms) => forms.cloneVm(vm) }),
+    templateButton(vm),
+    !memberOf && formButton({ label: 'Rename', needs: 'vm.rename', target, form: (forms) => forms.renameVm(vm) }),
+  ];
 }
 
 /** A predecessor may be a set or be gone, so its link leads to the list. */
@@ -121,13 +133,17 @@ function reasons(vm: VmView): View {
   ];
 }
 
-function overview(vm: VmView): View {
-  const { spec, status, memberOf } = vm;
+function Overview({ vm }: { vm: VmView }): View {
+  const { name, spec, status, memberOf } = vm;
+  const guest = useRead('getVmGuest', hasProcess(vm) ? { params: { name } } : null, [`vm/${name}`, 'clock']).data
+    ?.guest;
   const { vcpu, memoryMib } = status.evaluated ?? spec;
   const { notes: _, ...annotations } = vm.annotations ?? {};
   return [
     reasons(vm),
     vm.phase === 'pending' && h(Placement, { vm }),
+    h(Summary, { vm, guest }),
+    vm.annotations?.notes !== undefined && notesCard(vm),
     usage(vm),
     box(
       'columns',
@@ -138,10 +154,8 @@ function overview(vm: VmView): View {
           Host: objectLink('host', vm.hostName) ?? 'none',
           Project: vm.project,
           Set: memberOf && link(`/vms?q=set=${memberOf.set}`, memberOf.set),
-          Addresses: code(addressTexts(vm).join(', ')),
           Networks: vm.allocation.addresses?.map(({ network }) => network).join(', '),
           MACs: code(vm.allocation.macs.join(', ')),
-          Ports: vm.ports.map(portText).join(', '),
           Replica: replicaState(vm.replicas),
           Countdown: countdownText(vm),
           Standby: vm.standby && (vm.standby.warning === null ? standbyText(vm.standby) : 'no host is ready'),
@@ -176,9 +190,8 @@ function overview(vm: VmView): View {
         ),
       ),
     ),
-    notesCard(vm),
-    hasProcess(vm) && h(Guest, { name: vm.name }),
-    vm.volumes && h(Snapshots, { vm: vm.name }),
+    vm.annotations?.notes === undefined && notesCard(vm),
+    guest && h(Guest, { guest }),
     h(LastEvents, { about: { kind: 'vm', name: vm.name } }),
   ];
 }
@@ -218,7 +231,7 @@ export function VmPage({ name }: { name: string }): View {
     return h(Log, { source: `${kind} ${hostName} ${phase}`, controls, open });
   };
   const [tab, tabs] = useTabs<VmView>([
-    { title: 'Overview', command: ctl('vm show', name), draw: overview },
+    { title: 'Overview', command: ctl('vm show', name), draw: (vm) => h(Overview, { vm }) },
     { title: 'Hardware', command: ctl('vm show', name), draw: (vm) => [reasons(vm), h(Hardware, { vm })] },
     {
       title: 'VNC console',
@@ -233,6 +246,12 @@ export function VmPage({ name }: { name: string }): View {
       command: ctl(kind === 'build' ? 'vm logs --build' : 'vm logs -f', name),
       draw: (vm) => box('card', logs(vm)),
     },
+    {
+      title: 'Snapshots',
+      command: ctl('snapshot list', name),
+      draw: () => h(Snapshots, { vm: name }),
+      hidden: !data?.volumes,
+    },
     { title: 'Backups', command: ctl('backup list', name), draw: () => h(Backups, { vm: name }) },
     { title: 'Placement', command: ctl('vm explain', name), draw: (vm) => h(Placement, { vm }) },
     { title: 'Builds', command: ctl('vm history', name), draw: (vm) => h(Builds, { vm }) },
@@ -245,20 +264,7 @@ export function VmPage({ name }: { name: string }): View {
       state: data && [vmBadge(data), dim('for ', age(data.status.sinceMs))],
     },
     loaded(reading, (vm) => [
-      box(
-        'bar',
-        tabs,
-        box(
-          'actions',
-          !vm.memberOf &&
-            formButton({ label: 'Edit', needs: 'vm.update', target: { name }, form: (forms) => forms.editVm(vm) }),
-          formButton({ label: 'Clone', needs: 'vm.clone', target: { name }, form: (forms) => forms.cloneVm(vm) }),
-          templateButton(vm),
-          !vm.memberOf &&
-            formButton({ label: 'Rename', needs: 'vm.rename', target: { name }, form: (forms) => forms.renameVm(vm) }),
-          vmActions([vm], () => go('/vms')),
-        ),
-      ),
+      box('bar', tabs, h(VmActionBar, { vm, more: settingButtons(vm), deleted: () => go('/vms') })),
       tab.draw(vm),
     ]),
   );

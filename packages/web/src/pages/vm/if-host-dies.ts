@@ -12,3 +12,8 @@ export function ifHostDies(vm: DataPlaces & Pick<VmView, 'failover'>): string {
   }
   return volumesWaitText(vm) ?? (vm.failover === 'restart' ? 'it restarts on another host' : 'it waits for the host');
 }
+
+/** Whether the VM goes on elsewhere by itself. `--failover restart` alone is not enough for a VM with disks. */
+export function isHighlyAvailable(vm: DataPlaces & Pick<VmView, 'failover'>): boolean {
+  return vm.failover === 'restart' && volumesWaitText(vm) === undefined;
+}

@@ -99,7 +99,8 @@ t.test('why not is told in one line', async (t) => {
   t.equal(await said({ type: 'http', port: 80 }, silent, SHORT_MS), 'http port 80: no answer within 1 s');
   t.match(await said({ type: 'http', port: 80 }, 1), /^http port 80: /);
   t.equal(await said({ type: 'notify' }, 1), 'notify: not yet');
-  t.match(await said(undefined, 1), /^no line of the console matches /);
+  t.equal(await said(undefined, 1), 'the serial console shows no login');
+  t.equal(await said({ type: 'console', pattern: '^up$' }, 1), 'no line of the console matches ^up$');
 });
 
 t.test('command: its exit code decides, and it knows which VM it is for', async (t) => {

@@ -2,7 +2,8 @@
 
 import { connect } from 'node:net';
 import { createContext, Script } from 'node:vm';
-import type { Probe } from '@n3x/core/model/health';
+import { same } from '@n3x/core/machine/state/difference';
+import { DEFAULT_READINESS, type Probe } from '@n3x/core/model/health';
 import { forwardsItself } from '@n3x/core/model/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { RunResult } from '../../../base/exec.ts';
@@ -50,9 +51,13 @@ export async function ask(probe: Probe, vm: DriverVm, context: ProbeContext, tim
     case 'process':
       return OK;
     case 'console':
-      return matches(probe.pattern, await context.consoleText())
-        ? OK
-        : no(`no line of the console matches ${probe.pattern}`);
+      if (matches(probe.pattern, await context.consoleText())) return OK;
+      // Only a pattern that the user wrote means something to the user.
+      return no(
+        same(probe, DEFAULT_READINESS)
+          ? 'the serial console shows no login'
+          : `no line of the console matches ${probe.pattern}`,
+      );
     case 'notify':
       return await context.notified();
     case 'agent':

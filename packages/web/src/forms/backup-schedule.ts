@@ -1,0 +1,131 @@
+/** The forms that add and change a backup schedule. */
+import { formatSpan } from '@n3x/cli/sdk/texts/age';
+import { keepText } from '@n3x/cli/sdk/texts/backup-summary';
+import type { ScheduleView } from '@n3x/core/api/vm-backup-routes';
+import { some } from '../parts/words.ts';
+import { targetField } from './backups.ts';
+import { NAME, optionsOf, projectChoice, QUIESCE } from './common-fields.ts';
+import { type Field, type Findings, type Form, lineOf, step, type Values } from './form.ts';
+import { valuesOf } from './inputs.ts';
+
+const requests = () => import('@n3x/cli/sdk/requests/schedule-request');
+const days = (count: number | undefined) => (count === undefined ? undefined : `${count}d`);
+
+/** The fields begin with `settings`, or with those of a nightly backup. */
+function scheduleFields(targets: readonly string[], entered: Values, settings?: ScheduleView['settings']): Field[] {
+  const { target = settings?.target ?? targets[0] } = entered;
+  const others = targets.filter((one) => one !== target);
+  const copy: Field = {
+    name: 'copyTo',
+    label: 'Copy to',
+    options: [['', 'No second copy'], ...optionsOf(others)],
+    initial: settings?.copyTo,
+  };
+  return [
+    { ...targetField(targets), initial: settings?.target },
+    { name: 'at', label: 'Every day at', required: true, short: true, initial: settings?.at.join() ?? '02:30' },
+    {
+      name: 'timeZone',
+      label: 'Time zone',
+      required: true,
+      short: true,
+      initial: settings?.timeZone ?? new Intl.DateTimeFormat().resolvedOptions().timeZone,
+    },
+    {
+      name: 'keep',
+      label: 'Keep',
+      required: true,
+      initial: settings ? keepText(settings.keep) : '7d,4w,12m',
+      hint: '7d,4w,12m is one each of 7 days, 4 weeks and 12 months.',
+    },
+    {
+      name: 'select',
+      label: 'Only VMs with these labels',
+      initial: Object.entries(settings?.select ?? {})
+        .map((pair) => pair.join('='))
+        .join(),
+      hint: 'Like tier=prod. Empty: all VMs of the project that have volumes.',
+    },
+    { ...QUIESCE, initial: settings?.quiesce ? 'true' : undefined },
+    ...(others.length > 0 ? [copy] : []),
+    {
+      name: 'verify',
+      label: 'Verify every',
+      short: true,
+      initial: days(settings?.verifyDays),
+      hint: 'Like 7d. It reads all data. Empty: never.',
+    },
+    {
+      name: 'test',
+      label: 'Test every',
+      short: true,
+      initial: days(settings?.testDays),
+      hint: 'Like 30d. It boots each VM. Empty: never.',
+    },
+  ];
+}
+
+const outlook = ({ schedule }: { schedule: ScheduleView }): Findings => ({
+  effects: [
+    `It runs next in ${formatSpan(schedule.nextAtMs - Date.now())}.`,
+    `It covers ${some(schedule.vms) || 'no VM yet'}.`,
+  ],
+});
+
+/** `backup schedule set`. Only a changed field becomes a flag, so the changes of others stay. */
+export async function editSchedule({ name, settings }: ScheduleView, targets: readonly string[]): Promise<Form> {
+  const { scheduleChanges } = await requests();
+  const first = valuesOf(scheduleFields(targets, {}, settings), {});
+  return {
+    title: `Edit the schedule ${name}`,
+    submit: 'Save',
+    // A shorter retention deletes backups.
+    disrupts: true,
+    fields: (entered) => scheduleFields(targets, entered, settings),
+    steps: (values) => {
+      const { target, at = 'TIME', timeZone = 'ZONE', keep = 'RULE', select = '', quiesce } = values;
+      const { copyTo = false, verify = false, test = false } = values;
+      const all = {
+        target,
+        at,
+        timeZone,
+        keep,
+        select: [select],
+        quiesce: quiesce !== undefined,
+        copyTo,
+        verify,
+        test,
+      };
+      const flags = Object.fromEntries(Object.entries(all).filter(([key]) => values[key] !== first[key]));
+      const line = lineOf('backup schedule set', [name], { ...flags, ...('keep' in flags && { yes: true }) });
+      return [step(line, 'setBackupSchedule', () => ({ params: { name }, body: scheduleChanges(flags) }), outlook)];
+    },
+  };
+}
+
+/** `backup schedule create`. */
+export async function addSchedule(targets: readonly string[]): Promise<Form> {
+  const [project, { scheduleRequest }] = await Promise.all([projectChoice('backupschedule.add'), requests()]);
+  return {
+    title: 'Add a backup schedule',
+    submit: 'Add',
+    fields: (entered) => [{ ...NAME, initial: 'nightly' }, project.field, ...scheduleFields(targets, entered)],
+    steps: (values) => {
+      const { at = 'TIME', keep = 'RULE', timeZone = 'ZONE', target = 'TARGET', select, quiesce } = values;
+      const name = project.named(values);
+      const flags = {
+        target,
+        at,
+        timeZone,
+        keep,
+        select: select ? [select] : [],
+        ...(quiesce && { quiesce: true as const }),
+        copyTo: values.copyTo,
+        verify: values.verify,
+        test: values.test,
+      };
+      const input = () => ({ params: { name }, body: scheduleRequest(flags) });
+      return [step(lineOf('backup schedule create', [name], flags), 'addBackupSchedule', input, outlook)];
+    },
+  };
+}

@@ -1,0 +1,40 @@
+/** The form behind the switch for high availability. It chooses the flags that the VM's data needs. */
+import type { VmView } from '@n3x/core/api/schemas';
+import type { Flags, Form } from '../form.ts';
+import { subjectName, subjectOf, updateStep } from './update.ts';
+
+/** `vm update --failover`, with `--max-loss` for a VM whose disks are on one host. */
+export async function switchAvailability(shown: VmView, isWanted: boolean): Promise<Form> {
+  const opened = await subjectOf(shown);
+  const { spec } = opened;
+  const { volumes = [] } = opened.vm ?? shown;
+  const needsReplicas = spec.disposable !== true && volumes.some(({ mirror }) => mirror === undefined);
+  const flagsFor = (maxLoss = 'DURATION'): Flags =>
+    isWanted
+      ? {
+          failover: 'restart',
+          ...(needsReplicas && { maxLoss }),
+          ...(spec.placement.host !== undefined && { host: 'any' }),
+        }
+      : { failover: 'off', ...(spec.maxLossSeconds !== undefined && { maxLoss: 'none' }) };
+  const verb = isWanted ? 'Turn on' : 'Turn off';
+  return {
+    title: `${verb} high availability for ${subjectName(opened)}`,
+    submit: verb,
+    intro: isWanted
+      ? `If its host dies, another host starts it.${needsReplicas ? ' For that, n3x keeps copying its disks to another host.' : ''}`
+      : 'If its host dies, it waits for that host.',
+    disrupts: true,
+    fields: () => [
+      isWanted &&
+        needsReplicas && {
+          name: 'maxLoss',
+          label: 'Maximum data loss',
+          required: true,
+          initial: '5m',
+          hint: 'A failover may lose the writes of this time. If the copy is older, the VM waits for you.',
+        },
+    ],
+    steps: async ({ maxLoss }) => [updateStep(await subjectOf(shown), flagsFor(maxLoss))],
+  };
+}

@@ -1,0 +1,24 @@
+/** The pages that most clusters never need. The search finds them always, and the menu has them while they list something. */
+import { call, LOCAL } from '../api/client.ts';
+import { may, seesCluster } from '../live/caller.ts';
+import { useCell } from '../live/cell.ts';
+import { follows } from '../live/cluster.ts';
+import { useFollowed, useRead } from '../live/reading.ts';
+
+/** A refused request would add a line to the audit log. */
+async function hasOpenToken(signal: AbortSignal): Promise<boolean> {
+  if (!(await may('token.list', {}))) return false;
+  const { items } = await call('listTokens', { query: LOCAL }, signal);
+  return items.some(({ state }) => state === 'open');
+}
+
+/** The paths of those that have nothing to show now. Every cluster has spent tokens, so only open ones count. */
+export function useUnusedPaths(): string[] {
+  const isUsed = {
+    '/follows': useCell(follows).data?.items.length,
+    '/sets': useRead('listSets', { query: LOCAL }, ['vmset']).data?.items.length,
+    '/locks': useRead('listLocks', seesCluster() ? { query: LOCAL } : null, ['lock']).data?.items.length,
+    '/tokens': useFollowed('tokens', seesCluster() ? hasOpenToken : null, ['token']).data,
+  };
+  return Object.entries(isUsed).flatMap(([path, used]) => (used ? [] : path));
+}
