@@ -43,6 +43,7 @@ import { FILES, LOAD_MAX, record } from './page.ts';
 import { benchPauses } from './pauses.ts';
 import { benchPlacement } from './placement.ts';
 import { benchPlacing } from './placing.ts';
+import { benchPoolMoves } from './pool-moves.ts';
 import { benchRecorder } from './recorder.ts';
 import { benchReplicas } from './replicas.ts';
 import { isPart, type Part, SECTIONS, type Section } from './sections.ts';
@@ -101,6 +102,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   pauses: benchPauses,
   placement: benchPlacement,
   placing: benchPlacing,
+  pools: benchPoolMoves,
   replicas: benchReplicas,
   simulator: benchSimulator,
   snapshots: benchSnapshots,

@@ -80,6 +80,11 @@ export const SECTIONS = {
       'An image goes between two processes over loopback. rsync does not encrypt. The ping uses the connection of the heartbeats.',
     hidden: /by chunks|^cp |^rsync |p50|^resident/,
   },
+  pools: {
+    title: 'Moves between pools',
+    about:
+      'A full disk of an idle QEMU moves between two directories on one file system, without the cluster. Each figure ends with a durable target.',
+  },
   replicas: { title: 'Replicas', about: 'A snapshot is fetched in full, and then with changes. XFS in a loop file.' },
   aging: {
     title: 'Replicas of aged disks',

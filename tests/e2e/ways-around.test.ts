@@ -83,13 +83,11 @@ await t.test('a VM gets another image, firmware and pool, and loses a volume', a
   await ok(host, 'vm update web --firmware uefi');
   t.equal(bootOf((await host.vm('web')).spec.source)?.firmware, 'uefi');
 
-  await follow('vm update web --volume name=root,size=4M,pool=fast', {
-    FILE: join(host.directory, 'web.n3x'),
-    NEW: 'quick',
-  });
-  const copy = await volumeOf('quick', 'root');
-  t.same([copy?.pool, await contentOf(copy)], ['fast', 'second']);
-  await ok(host, 'vm delete web quick --yes --wait');
+  await follow('vm update web --volume name=root,size=4M,pool=fast');
+  const moved = await volumeOf('web', 'root');
+  t.same([moved?.pool, await contentOf(moved)], ['fast', 'second']);
+  await ok(host, 'vm update web --volume name=root,size=4M,pool=fast');
+  await ok(host, 'vm delete web --yes --wait');
 });
 
 await t.test('an update uploads no disk that it would refuse', async (t) => {

@@ -17,6 +17,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { arbitraryStep, type Step } from '@n3x/core/machine/test-arbitrary';
 import { arbitraryPlacesHistory } from '@n3x/core/machine/test-arbitrary-places';
 import { fresh, take } from '@n3x/core/machine/test-steps';
+import { playPoolMove } from '@n3x/core/machine/volume/test-pool-move';
 import { playLostChanges } from '@n3x/core/machine/volume/test-recovered';
 import { keyIdOf } from '@n3x/core/model/user';
 import fc from 'fast-check';
@@ -89,7 +90,7 @@ t.test('the random commands have every kind of effect', (t) => {
   if (noted.ok && noted.changed) effects.add('hostRefusal');
   const resumed = new SampleCluster().apply({ type: 'clusterResumed' });
   if (resumed.ok && resumed.changed) effects.add('clusterResumed');
-  for (const type of playLostChanges()) effects.add(type);
+  for (const type of [...playLostChanges(), ...playPoolMove()]) effects.add(type);
   if (invitesDevice()) effects.add('keyInvite');
   // Every new command makes the others rarer.
   for (let seed = 1; seed <= 40 && missing().length > 0; seed++) {

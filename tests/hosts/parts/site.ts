@@ -14,6 +14,9 @@ export const STEP_MS = 300_000;
 /** A folder that all hosts have. */
 export const NAS = '/srv/nas';
 
+/** A pool that all hosts have beside the default one. */
+export const SECOND_POOL = 'fast';
+
 /** The cluster, as its user sees it. */
 export class Site {
   readonly lab: Lab;
@@ -32,8 +35,15 @@ export class Site {
     const directory = join(disk.path, 'lab');
     const nas = { [NAS]: join(disk.path, 'nas') };
     for (const folder of [directory, nas[NAS]]) await mkdir(folder);
-    const configuration = `[shares]\nroots = ["${NAS}"]\n`;
-    const lab = await Lab.start({ directory, configuration, folders: { n1: nas, n2: nas, n3: nas } });
+    const pool = `[[pools]]\nname = "${SECOND_POOL}"\npath = "/srv/${SECOND_POOL}"\n`;
+    const configuration = `[shares]\nroots = ["${NAS}"]\n${pool}`;
+    const folders: Record<string, Record<string, string>> = {};
+    for (const host of ['n1', 'n2', 'n3']) {
+      const own = join(disk.path, `${SECOND_POOL}-${host}`);
+      await mkdir(own);
+      folders[host] = { ...nas, [`/srv/${SECOND_POOL}`]: own };
+    }
+    const lab = await Lab.start({ directory, configuration, folders });
     t.teardown(() => lab.destroy().finally(() => disk.remove()));
     await lab.form();
     const site = new Site(lab);

@@ -87,7 +87,7 @@ class Subject {
     }
     await this.#power(this.vm, isRunning);
     const before = await site.vm(this.vm);
-    if (verb.keepsRunning) t.match(before.liveObstacle, refusal ?? /^$/, 'as `vm show` says');
+    if (verb === VERBS['live migration']) t.match(before.liveObstacle, refusal ?? /^$/, 'as `vm show` says');
     await verb.before?.(cell);
     const { code, stderr } = await site.tries(await verb.command(cell));
     await verb.after?.(cell);
@@ -103,7 +103,7 @@ class Subject {
     if (!t.equal(code, 0, 'it works', { stderr })) return;
     if (verb.result === 'renamed') this.vm = id;
     if (verb.result === 'moved') t.not((await site.vm(this.vm)).hostName, before.hostName, 'on another host');
-    if (verb.keepsRunning) t.equal(await site.ask(this.vm, BOOT_ID), boot, 'the guest runs on');
+    if (verb.keepsRunning && isRunning) t.equal(await site.ask(this.vm, BOOT_ID), boot, 'the guest runs on');
     if (verb.result !== 'copy') return await this.check(t, this.vm, id, last);
     await this.check(t, id, id, last, verb === VERBS.clone);
     await site.ctl(`vm delete ${id} --yes --wait`);

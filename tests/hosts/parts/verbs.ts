@@ -1,6 +1,8 @@
 /** The verbs that change the place, the data or the build of a VM. */
+import { TPM_VOLUME } from '@n3x/core/model/boot-limits';
+import { DEFAULT_POOL } from '@n3x/core/model/volume';
 import { until } from '../../e2e/until.ts';
-import { NAS, type Site, STEP_MS } from './site.ts';
+import { NAS, SECOND_POOL, type Site, STEP_MS } from './site.ts';
 
 /** A cell of the table. */
 export interface Cell {
@@ -24,7 +26,7 @@ export interface Verb {
   readonly result?: 'moved' | 'renamed' | 'copy';
   /** Set if only one power state has this verb. */
   readonly only?: 'running' | 'stopped';
-  /** Set if the guest must not boot again. */
+  /** Set if a running guest must not boot again. */
   readonly keepsRunning?: true;
 }
 
@@ -35,6 +37,17 @@ const migrate =
 
 async function withMoreMemory({ site, vm, owner }: Cell): Promise<string> {
   return `vm update ${owner} --memory ${(await site.vm(vm)).spec.memoryMib + 8}M --wait`;
+}
+
+/** Moves each volume but the first to the other pool. Returns the command for the first. A TPM and a share need a stopped VM. */
+async function changePools({ site, vm, isRunning }: Cell): Promise<string> {
+  const { volumes = [] } = await site.vm(vm);
+  const movable = volumes.filter(({ name, fsType }) => !isRunning || (name !== TPM_VOLUME.name && fsType !== 'share'));
+  const [first = '', ...others] = movable.map(
+    ({ uid, pool }) => `volume move ${uid} --pool ${pool === SECOND_POOL ? DEFAULT_POOL : SECOND_POOL} --wait`,
+  );
+  for (const line of others) await site.ctl(line);
+  return first;
 }
 
 /** Waits for a replica with all that the guest has written, and cuts the power of its host. */
@@ -66,6 +79,7 @@ export const VERBS = {
   update: { command: withMoreMemory },
   rollback: { command: ({ owner }) => `vm rollback ${owner} --wait` },
   grow: { command: async ({ site, vm }) => `volume grow ${(await site.vm(vm)).volumes?.[0]?.uid} +16M` },
+  'move to another pool': { command: changePools, keepsRunning: true },
   'live migration': { command: migrate('--live '), result: 'moved', only: 'running', keepsRunning: true },
   'offline migration': { command: migrate('--cold '), result: 'moved' },
   drain: {

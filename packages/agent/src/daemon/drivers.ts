@@ -146,6 +146,7 @@ export async function createDrivers(
     mirrors: mirrors.data,
     journal,
     fetch: (action, signal) => volumes.fetch(action, signal),
+    copies: volumes.liveCopies,
     copying: () => driver.guests.copying(),
     onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'snapshotDone', token, outcome }),
     onObserved: (found) => daemon()?.member?.shell.handle({ type: 'snapshotsObserved', snapshots: found }),

@@ -61,11 +61,17 @@ function stateOf(state: ClusterState, { volume, vm }: Owned): VolumeView['state'
   return vm === undefined ? 'kept' : 'attached';
 }
 
-function moveView(state: ClusterState, volume: Owned['volume']): Pick<VolumeView, 'move' | 'moveFailure'> {
+function moveView(state: ClusterState, volume: Owned['volume']): Pick<VolumeView, 'move' | 'poolMove' | 'moveFailure'> {
   const { moving, moveFailure } = 'kind' in volume ? volume : {};
   const to = state.host(moving?.targetId)?.name;
   const { copiedBytes = 0, problem = null } = moving ?? {};
-  return { move: to === undefined ? null : { to, copiedBytes, problem }, moveFailure: moveFailure?.message ?? null };
+  const { poolMove, poolMoveFailure: failed } = volume;
+  const poolFailure = failed && `it could not move to the pool ${failed.pool}: ${failed.message}`;
+  return {
+    move: to === undefined ? null : { to, copiedBytes, problem },
+    ...(poolMove && { poolMove: { to: poolMove.pool, step: poolMove.step, copiedBytes: poolMove.copiedBytes ?? 0 } }),
+    moveFailure: poolFailure ?? moveFailure?.message ?? null,
+  };
 }
 
 function restoringView(state: ClusterState, { origin, place, problem }: Owned['volume']): VolumeView['restoring'] {

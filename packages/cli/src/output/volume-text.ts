@@ -32,6 +32,7 @@ function stateText(volume: VolumeView, paint: Paint): string {
   if (volume.host !== null && !volume.reachable && volume.state !== 'lost') return paint('bad', 'unreachable');
   if (volume.restoring !== undefined && volume.state !== 'lost' && volume.state !== 'deleting')
     return paint('busy', volume.standalone && volume.restoring.snapshot === null ? 'creating' : 'restoring');
+  if (volume.poolMove !== undefined && volume.state !== 'lost') return paint('busy', 'moving');
   return paint(TONES[volume.state], volume.state);
 }
 
@@ -63,7 +64,9 @@ function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): C
 }
 
 /** How far the move of a volume is: `512M of 10G are copied`. */
-export function copiedText({ move, sizeMib }: VolumeView): string {
+export function copiedText({ move: toHost, poolMove, sizeMib }: VolumeView): string {
+  if (poolMove?.step === 'switch') return 'all is copied, and it switches to the copy';
+  const move = poolMove === undefined ? toHost : { ...poolMove, problem: null };
   if (move === null) return 'does not move';
   const copied = `${formatMemory(Math.floor(move.copiedBytes / 1_048_576))} of ${formatMemory(sizeMib)} are copied`;
   return move.problem === null ? copied : `${copied}; tries again: ${printable(move.problem)}`;
@@ -102,6 +105,7 @@ export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): 
     ['Host', volume.host ?? 'none'],
     ['There since', volume.since === null ? undefined : `index ${volume.since}`],
     ['Moves', volume.move === null ? undefined : `to ${volume.move.to}: ${copiedText(volume)}`],
+    ['Moves', volume.poolMove && `to the pool ${volume.poolMove.to}: ${copiedText(volume)}`],
     ['Last move', volume.moveFailure === null ? undefined : `failed: ${printable(volume.moveFailure)}`],
     ['Old copy', volume.copiedFrom === null ? undefined : oldCopyText(volume)],
     ['Pool', volume.pool],

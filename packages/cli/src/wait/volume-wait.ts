@@ -8,17 +8,19 @@ import type { Deadline } from '../sdk/client/deadline.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import { follow } from './poll.ts';
 
-/** Gives the volume once it is on its new host. Rejects with `CommandFailure` if the move fails or is cancelled. */
+/** Gives the volume once it is on its new host, or in its new pool. Rejects with `CommandFailure` if the move fails or is cancelled. */
 export async function waitForVolumeMove(context: Context, volume: VolumeView, deadline: Deadline): Promise<VolumeView> {
   const { uid } = volume;
-  const to = volume.move?.to ?? '';
+  const pool = volume.poolMove?.to;
+  const to = pool === undefined ? (volume.move?.to ?? '') : `the pool ${pool}`;
   let last = volume;
   const check = async (): Promise<VolumeView | undefined> => {
     last = await context.call('getVolume', { deadline, signal: context.terminal.interrupted, params: { ref: uid } });
-    if (last.move?.to === to) return undefined;
-    if (last.host === to) return last;
+    if (pool === undefined ? last.move?.to === to : last.poolMove?.to === pool) return undefined;
+    if (pool === undefined ? last.host === to : last.pool === pool) return last;
+    const where = pool === undefined ? `on ${last.host ?? 'no host'}` : `in the pool ${last.pool}`;
     const why = last.moveFailure ?? 'its move was taken back';
-    throw new CommandFailure(ERROR_CODES.refused, `volume ${uid} stays on ${last.host ?? 'no host'}: ${why}`, {
+    throw new CommandFailure(ERROR_CODES.refused, `volume ${uid} stays ${where}: ${printable(why)}`, {
       details: { uid },
     });
   };

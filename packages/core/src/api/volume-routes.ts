@@ -76,6 +76,8 @@ export const volumeViewSchema = z.object({
       problem: z.string().nullable(),
     })
     .nullable(),
+  /** Set while it moves to another pool of its host. `switch` is the last step, which cannot be cancelled. */
+  poolMove: z.object({ to: z.string(), step: z.enum(['copy', 'switch']), copiedBytes: z.int() }).optional(),
   /** Why the last move failed; null when it succeeded, or when there was none. */
   moveFailure: z.string().nullable(),
   /** Whether it outlives its VM. */
@@ -244,15 +246,18 @@ export const VOLUME_ROUTES = routeTable('volumes', {
   moveVolume: {
     method: 'POST',
     path: '/v1/volumes/:ref/move',
-    summary: 'Move a volume without a VM to another host',
+    summary: 'Move a volume to another pool, or one without a VM to another host',
     description:
-      'Answers once the request is durable. The new host copies the volume and takes it over when the copy is complete; the ' +
-      'old copy is then deleted. A volume with a VM moves with its VM.',
+      'Answers once the request is durable. The volume is copied, and the old copy is deleted. With `pool`, it stays on its ' +
+      'host, its VM may be running, and `notes` says what happens to its snapshots and replicas. With `host`, it must have no VM.',
     access: { action: 'operate', resource: 'volume', verb: 'move', anywhere: true },
+    dryRun: true,
     params: refParams,
-    body: z.strictObject({ host: nameSchema }),
+    body: z
+      .strictObject({ host: nameSchema.optional(), pool: nameSchema.optional() })
+      .refine(({ host, pool }) => (host === undefined) !== (pool === undefined), 'name either a host or a pool'),
     answer: { type: 'json', schema: volumeChangeResponseSchema },
-    errors: [...CHANGE, 'N3X_NOT_FOUND'],
+    errors: [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'],
   },
   cancelVolumeMove: {
     method: 'POST',

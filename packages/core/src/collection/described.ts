@@ -76,7 +76,7 @@ export function specToStore(state: ClusterState, vm: Vm, declared: VmSpec): VmSp
     if (stored === undefined) return volume;
     const now = asItIs(vm, stored);
     const { pool: asked, from = stored.from, ...rest } = volume;
-    const pool = asked === now.pool ? stored.pool : asked;
+    const pool = (asked ?? DEFAULT_POOL) === (now.pool ?? DEFAULT_POOL) ? stored.pool : asked;
     const fits = volume.sizeMib === now.sizeMib || (volume.sizeMib > now.sizeMib && inForce(state, 6));
     return {
       ...rest,

@@ -2,6 +2,7 @@
  * Plans an apply. It tries every step on a copy of the state, with the rules of the state machine. So a plan shows the
  * changes and refusals that the real command gets.
  */
+
 import type { Declaration, Planned, PlanRequest, PlanView } from '../api/collection-routes.ts';
 import { ERROR_CODES, type ErrorBody } from '../base/errors.ts';
 import { mapInSteps, type Steps } from '../base/steps.ts';
@@ -27,6 +28,7 @@ import { bootProblem } from '../model/boot-rules.ts';
 import { DECLARED_KINDS, DECLARED_MAX } from '../model/collection.ts';
 import { shownSource } from '../model/image.ts';
 import { type Note, type NoteCode, noteLists } from '../model/note.ts';
+import { formerPoolNotes } from '../notes/pool-move.ts';
 import { addConsequences, addPlacements, ofDeletion } from './consequences.ts';
 import { describedWhole, volumeChanges } from './described.ts';
 import { declaredOrder } from './start-order.ts';
@@ -183,6 +185,7 @@ class Trial {
     const taken: Note[] = isForeign
       ? [{ code: 'TakenOver', message: `it ${ownerText(before)}, and is taken over` }]
       : [];
+    if (after.kind === 'vm' && declared.kind === 'vm') taken.push(...formerPoolNotes(after, declared.spec));
     const fields = differences(describedWhole(before), describedWhole(after));
     if (fields.length === 0) return outcome(declared, isMember ? 'none' : 'take', { notes: taken }, NO_WORK, true);
     return { ...outcome(declared, 'change', { fields, drift, notes: taken }, work, true), before };

@@ -62,8 +62,9 @@ function isRoundDue(state: ClusterState, vm: Vm, last: Snapshot | undefined, eve
   if (last === undefined) return true;
   if (isPending(last)) return false;
   if (isUnderWay(state, last, wallMs) || spread(state, last, state.index) !== last) return false;
-  const uids = (volumes: readonly { uid: string }[]): string => volumes.map(({ uid }) => uid).join();
-  if (uids(last.parts) !== uids(vmVolumes(vm))) return true;
+  const images = (volumes: readonly { uid: string; pool: string }[]): string =>
+    volumes.map(({ uid, pool }) => `${pool}/${uid}`).join();
+  if (images(last.parts) !== images(vmVolumes(vm))) return true;
   if (last.holders.some(({ hostId, isView }) => isView && hostId !== dataHostId(vm))) return true;
   if (isUnchangedSince(vm, last) && holds(last, dataHostId(vm) ?? 0)) return false;
   return isOld(last, everySeconds, wallMs);

@@ -75,12 +75,13 @@ const NO_VOLUMES: ReadonlyMap<string, never> = new Map<string, never>();
 
 /**
  * This host's volumes or copies, by uid. Unmarked ones are left out, because a driver marks everything that it knows to
- * be its host's.
+ * be its host's. Of two with one uid, `choose` picks one. Default: the later.
  */
 export function ownVolumes<T extends ObservedVolume | ObservedCopy>(
   state: ClusterState,
   hostId: number,
   found: readonly T[],
+  choose?: (one: T, other: T) => T,
 ): ReadonlyMap<string, T> {
   if (found.length === 0) return NO_VOLUMES;
   const own = ownMarks(state, hostId);
@@ -89,7 +90,12 @@ export function ownVolumes<T extends ObservedVolume | ObservedCopy>(
     // No host writes to a volume before the log has recorded its creation.
     return epoch === 0 || volumeOf(state, uid)?.volume.created !== false;
   };
-  return new Map(found.filter(isOurs).map((one) => [one.uid, one]));
+  const chosen = new Map<string, T>();
+  for (const one of found.filter(isOurs)) {
+    const earlier = chosen.get(one.uid);
+    chosen.set(one.uid, earlier === undefined || choose === undefined ? one : choose(earlier, one));
+  }
+  return chosen;
 }
 
 /**

@@ -30,6 +30,11 @@ export const NOTE_LEVELS = {
   FixedFlake: 'warning',
   StartedByHost: 'warning',
   DeclaredByHost: 'warning',
+  SnapshotsKeepPool: 'effect',
+  ReplicasWait: 'warning',
+  BackupsWait: 'effect',
+  PoolLeftBehind: 'hint',
+  PoolDiffers: 'hint',
 
   BackupsEnd: 'warning',
   BackupCopiesEnd: 'warning',

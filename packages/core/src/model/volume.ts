@@ -61,13 +61,28 @@ export const volumePlaceSchema = z.strictObject({
   host: nameSchema,
   /** Raft index since which the data has been there. */
   since: z.int().min(1),
-  /** Raft index at which the move that brought it there began; absent for data that was created there. */
+  /** Raft index at which the move that brought it there, or into its pool, began; absent for data that was created there. */
   move: z.int().min(1).optional(),
   /** Whether it had no VM when it came there. */
   alone: z.literal(true).optional(),
 });
 /** Where the data of a volume is. */
 export type VolumePlace = z.infer<typeof volumePlaceSchema>;
+
+/** A move of a volume to another pool of its host, which reserves room there. */
+export const poolMoveSchema = z.strictObject({
+  /** Raft index at which its present copy began. */
+  index: z.int().min(1),
+  pool: nameSchema,
+  /** `copy`: the old image is the volume. `switch`: either may be, and only the host can tell. */
+  step: z.enum(['copy', 'switch']),
+  /** As last reported. */
+  copiedBytes: z.int().min(0).optional(),
+  /** How often it has gone back from `switch` to `copy`. */
+  switches: z.int().min(1).optional(),
+});
+/** A move of a volume to another pool of its host. */
+export type PoolMove = z.infer<typeof poolMoveSchema>;
 
 const fields = {
   uid: volumeUidSchema,
@@ -110,6 +125,10 @@ const fields = {
   protection: protectionSchema.optional(),
   /** Set for a volume in a mirrored pool, once its mirror is planned. */
   mirror: volumeMirrorSchema.optional(),
+  /** Set while it moves to another pool. */
+  poolMove: poolMoveSchema.optional(),
+  /** Why its last move to another pool has failed. */
+  poolMoveFailure: z.strictObject({ pool: nameSchema, message: z.string().max(256) }).optional(),
 };
 
 export const vmVolumeSchema = z.strictObject({
@@ -242,6 +261,11 @@ export function renamed<T extends VmVolume>(volume: T, name: string): T {
   const next: T = { ...volume, name, madeAs: volume.madeAs ?? volume.name };
   if (next.madeAs === name) delete next.madeAs;
   return next;
+}
+
+/** The fields of a volume for another one that takes its place. That has no part in a move to another pool. */
+export function withoutPoolMove<T extends VmVolume>({ poolMove: _m, poolMoveFailure: _f, ...rest }: T) {
+  return rest;
 }
 
 /**

@@ -10,7 +10,15 @@ import type { DriverOutcome } from './driver.ts';
 import type { Mark } from './mark.ts';
 import type { PartRef } from './snapshots.ts';
 
-/** One action on one volume. Each volume has at most one in progress. */
+/** The running guest of a volume that moves to another pool. */
+export interface PoolWriter {
+  /** Name of its microVM. */
+  readonly name: string;
+  /** Whether its disks use the host's page cache. */
+  readonly isCached: boolean;
+}
+
+/** One action on one volume. Each volume has at most one in progress, but `discard` may follow `copyToPool`. */
 export type VolumeAction =
   /**
    * Create an empty image with its file system, stamped as never written. Never overwrites anything. With `image`, the id
@@ -34,8 +42,8 @@ export type VolumeAction =
   | { readonly type: 'release'; readonly volume: HostVolume; readonly vm: string; readonly transfer: number }
   /** Enlarge the image to `volume.sizeMib`, and tell a running guest if its hypervisor can. Never shrinks it. */
   | { readonly type: 'grow'; readonly volume: HostVolume; readonly vm?: string }
-  /** Delete the image, its stamp and any partial copy. Its snapshots stay. */
-  | { readonly type: 'remove'; readonly volume: Pick<HostVolume, 'uid' | 'pool'> }
+  /** Delete the image, its stamp and any partial copy. Its snapshots stay. `isSuperseded`: another pool has the volume. */
+  | { readonly type: 'remove'; readonly volume: Pick<HostVolume, 'uid' | 'pool'>; readonly isSuperseded?: true }
   /**
    * Copy the volume from `sourceId`, for the move that began at Raft index `move`. An interrupted copy for the same
    * move is resumed; a copy for another move is deleted first. The copy does not count as a volume until it is
@@ -54,7 +62,23 @@ export type VolumeAction =
    * happened.
    */
   | { readonly type: 'accept'; readonly volume: HostVolume; readonly move: number }
-  /** Delete the copy and nothing else. */
+  /**
+   * Copy the volume into another pool of this host, from the beginning. With `guest`, which must run, the copy follows its writes
+   * from then on. The copy is never observed as whole. The end of the daemon or a start of the VM makes it useless.
+   */
+  | {
+      readonly type: 'copyToPool';
+      readonly volume: HostVolume;
+      readonly pool: string;
+      readonly move: number;
+      readonly guest?: PoolWriter;
+    }
+  /**
+   * Turn that copy into an image of the volume, stamped with `move`, and let the guest go on with it. The guest never runs
+   * between these two steps, even if the daemon dies. Fails unless the copy has all writes. The old image stays.
+   */
+  | { readonly type: 'switch'; readonly volume: HostVolume; readonly move: number; readonly guest?: PoolWriter }
+  /** Delete the copy and nothing else. It first ends a `copyToPool`. An interrupted `switch` may finish instead. */
   | { readonly type: 'discard'; readonly volume: Pick<HostVolume, 'uid' | 'pool'> };
 
 /** A volume as found on the host. It is read from disk, never from memory alone. */
@@ -71,6 +95,8 @@ export interface ObservedVolume {
   readonly fsType?: HostVolume['fsType'];
   /** Set for a mounted share with little space or few inodes left. */
   readonly isNearlyFull?: true | undefined;
+  /** Raft index of the move that brought it into this pool. Absent when it was created there. */
+  readonly move?: number;
   /** The last transfer for which it was released. */
   readonly released?: number;
   /** Who created it. Several clusters or hosts may have left volumes with the same uid. Absent when unknown. */

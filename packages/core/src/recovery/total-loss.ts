@@ -22,7 +22,7 @@ import type { Stored } from '../model/stored-backup.ts';
 import { type Vm, vmVolumes, withoutProcess } from '../model/vm.ts';
 import { TARGETS_MAX } from '../model/vm-backups.ts';
 import { leavesDataBehind } from '../model/vm-data.ts';
-import type { VmVolume } from '../model/volume.ts';
+import { type VmVolume, withoutPoolMove } from '../model/volume.ts';
 
 /** Maximum number of objects that a note names. */
 const NAMED_MAX = 12;
@@ -36,7 +36,7 @@ function hasLost(spare: Spare, volume: VmVolume): boolean {
 
 /** The record of a volume without what only its image had. */
 function bare<T extends VmVolume>(tx: Transaction, volume: T) {
-  const { mirror, former: _f, usedBytes: _u, missing: _m, growing: _g, problem: _p, ...rest } = volume;
+  const { mirror, former: _f, usedBytes: _u, missing: _m, growing: _g, problem: _p, ...rest } = withoutPoolMove(volume);
   const record = tx.state.table('mirror').get(mirror?.name);
   if (record !== undefined) tx.delete(record);
   return rest;

@@ -35,6 +35,7 @@ import { OTHERS_MUTATIONS } from './others.ts';
 import { OUTAGE_MUTATIONS } from './outages.ts';
 import { OVERLOAD_MUTATIONS } from './overload.ts';
 import { OWN_DATA_MUTATIONS } from './own-data.ts';
+import { POOL_MOVE_MUTATIONS } from './pool-moves.ts';
 import { POOL_MUTATIONS } from './pools.ts';
 import { PROJECT_MUTATIONS } from './projects.ts';
 import { PROTECTED_MUTATIONS } from './protected.ts';
@@ -99,6 +100,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...VOLUME_SNAPSHOT_MUTATIONS,
   ...REPLICA_MUTATIONS,
   ...POOL_MUTATIONS,
+  ...POOL_MOVE_MUTATIONS,
   ...MIRROR_MUTATIONS,
   ...MIRROR_COPY_MUTATIONS,
   ...MIRROR_MOVE_MUTATIONS,

@@ -156,6 +156,8 @@ export interface Workload {
   readonly shaping?: true;
   /** Adds guests with their own images and shares. Their users replace those of `data`. */
   readonly ownData?: true;
+  /** Gives each host a second pool, and adds users who move volumes between the two. */
+  readonly poolMoves?: true;
   /** Adds devices, and VMs that compete for them. */
   readonly devices?: true;
   /** Adds VMs that start after each other. */

@@ -19,6 +19,7 @@ import { MirrorParts } from './mirrors.ts';
 import { NotificationParts } from './notifications.ts';
 import { OwnDataParts } from './own-data.ts';
 import type { Parts } from './parts.ts';
+import { poolMoveParts } from './pool-moves.ts';
 import { relayParts } from './relays.ts';
 import { RemovalParts } from './removals.ts';
 import { SecretParts } from './secrets.ts';
@@ -46,6 +47,7 @@ export function partsOf(
   if (workload.notifications) parts.push(new NotificationParts(world, random.fork('notify')));
   if (workload.devices) parts.push(deviceParts(world, random.fork('devices')));
   if (workload.ownData) parts.push(new OwnDataParts(world, state, random.fork('own data')));
+  if (workload.poolMoves) parts.push(poolMoveParts(world, state, random.fork('pool moves')));
   if (workload.live) parts.push(new LiveParts(world, random.fork('live'), workload.mirrors));
   if (workload.switches) parts.push(new SwitchParts(world, random.fork('switches')));
   if (workload.images) parts.push(new ImageParts(world, random.fork('images'), !workload.casualties));

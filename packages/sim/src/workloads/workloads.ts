@@ -6,6 +6,7 @@ import { mirrorBackupWorkload } from './mirror-copies.ts';
 import { mirrorWorkloads } from './mirror-workloads.ts';
 import type { Workload } from './operation.ts';
 import { ownDataWorkloads } from './own-data.ts';
+import { poolMoveWorkloads } from './pool-moves.ts';
 import { nextInProjects } from './projects.ts';
 import {
   BOUND,
@@ -724,6 +725,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   },
   'mirror-backups': mirrorBackupWorkload(vmRead),
   ...ownDataWorkloads(vmRead),
+  ...poolMoveWorkloads(vmRead),
   cordons: {
     name: 'cordons',
     summary: 'VMs that may fail over, while users cordon most hosts',

@@ -19,6 +19,8 @@ export interface Image {
   sizeMib: number;
   /** The last transfer for which it was released. */
   released?: number;
+  /** The move that brought it into its pool. */
+  readonly move?: number;
 }
 
 /** A copy of a volume for a move. */
@@ -65,14 +67,29 @@ export const NO_ROOM: VolumeOutcome = refusal('DiskFull', 'the simulated disk is
 /** The content of a directory for volumes. */
 export class Directory {
   readonly images = new Map<string, Image>();
+  /** Second images of volumes, in another pool. `images` has the one that was opened or made last. */
+  readonly twins = new Map<string, Image>();
   readonly copies = new Map<string, Copy>();
   readonly snapshots = new Map<string, StoredSnapshot>();
   /** Things that other members left. */
   readonly others = { images: [] as Image[], copies: [] as Copy[], snapshots: [] as StoredSnapshot[] };
 
   clear(): void {
-    for (const own of [this.images, this.copies, this.snapshots]) own.clear();
+    for (const own of [this.images, this.twins, this.copies, this.snapshots]) own.clear();
     for (const left of Object.values(this.others)) left.length = 0;
+  }
+
+  /** The image of a volume in a pool. */
+  imageIn(uid: string, pool: string): Image | undefined {
+    return [this.images.get(uid), this.twins.get(uid)].find((image) => image?.pool === pool);
+  }
+
+  /** Makes an image the one that guests write to. An image in another pool stays beside it. */
+  put(image: Image): void {
+    const other = this.images.get(image.uid);
+    if (other !== undefined && other.pool !== image.pool) this.twins.set(image.uid, other);
+    else if (this.twins.get(image.uid)?.pool === image.pool) this.twins.delete(image.uid);
+    this.images.set(image.uid, image);
   }
 
   /** One volume of a whole snapshot. */

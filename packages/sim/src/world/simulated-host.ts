@@ -116,6 +116,7 @@ export class SimulatedHost implements ObservedHost {
         disks: this.volumes,
       },
     );
+    this.volumes.poolMoves.processOf = (name) => this.driver.processOf(name);
     if (parts.snapshots !== undefined) {
       this.volumes.isFull = () => this.driver.isFull;
       this.#snapshots = new SimulatedSnapshots({

@@ -162,12 +162,12 @@ export class SimulatedSnapshots {
   /** Why this host cannot take the snapshot now. */
   #obstacle({ volumes: wanted }: Action<'take'>): VolumeOutcome | undefined {
     const { volumes, can } = this.#machine;
-    for (const { uid, writer, mirror } of wanted) {
+    for (const { uid, pool, writer, mirror } of wanted) {
       if (mirror !== undefined) {
         if (this.#onMirror(mirror) === undefined) return refusal('VolumeMissing', `${mirror.name} is not open`);
         continue;
       }
-      const image = volumes.image(uid);
+      const image = volumes.image(uid, pool);
       if (image === undefined) return refusal('VolumeMissing', `volume ${uid} is not here`);
       if (image.epoch < writer) return refusal('VolumeStale', `volume ${uid} is older than its last writer`);
     }
@@ -182,9 +182,9 @@ export class SimulatedSnapshots {
   }
 
   /** The data of a volume at the end of a copy. Without QEMU, a mirror is read bit by bit from `first` on. */
-  #dataOf({ uid, sizeMib, mirror }: Action<'take'>['volumes'][number], first: number | undefined) {
+  #dataOf({ uid, pool, sizeMib, mirror }: Action<'take'>['volumes'][number], first: number | undefined) {
     const content = this.#onMirror(mirror);
-    if (content === undefined) return this.#machine.volumes.image(uid);
+    if (content === undefined) return this.#machine.volumes.image(uid, pool);
     return { content: content === (first ?? content) ? content : TORN, sizeMib };
   }
 

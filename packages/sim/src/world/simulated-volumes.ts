@@ -37,6 +37,7 @@ import {
   TORN,
 } from './pool-disk.ts';
 import type { SimulatedPlaces } from './simulated-places.ts';
+import { SimulatedPoolMoves } from './simulated-pool-moves.ts';
 import { NOBODY, type Tenant } from './tenant.ts';
 
 /** Callbacks to the loop. */
@@ -89,6 +90,10 @@ export class SimulatedVolumes {
   mirrors: MirrorDevices | undefined;
   /** The images and shares of guests that are no volumes. */
   places: SimulatedPlaces | undefined;
+  readonly poolMoves = new SimulatedPoolMoves(this.#disk);
+  /** Another pool on the same disk. After a power cut, it may come up later than the first. */
+  secondPool: string | undefined;
+  #isSecondLate = false;
   /** Whether actions fail now and then. */
   isFlaky = true;
   /** Whether the disk has no room. */
@@ -119,6 +124,12 @@ export class SimulatedVolumes {
         if (power === this.#power) this.#mount();
       });
     }
+    if (this.#isSecondLate) {
+      this.#time.after(this.#between(MOUNT_MS), () => {
+        this.#isSecondLate &&= incarnation !== this.#incarnation;
+        this.#tell();
+      });
+    }
     return {
       perform: (token, action) => {
         if (incarnation === this.#incarnation) this.#perform(incarnation, token, action);
@@ -130,8 +141,10 @@ export class SimulatedVolumes {
   detach(kind: 'process' | 'power'): void {
     this.#incarnation++;
     this.#listener = undefined;
+    this.poolMoves.detach();
     if (kind === 'process') return;
     this.#power++;
+    this.#isSecondLate = this.secondPool !== undefined && this.isFlaky && this.#random.below(2) === 0;
     this.#mount();
     const { images, snapshots } = this.#disk;
     this.mirrors?.powerOff(false);
@@ -205,9 +218,9 @@ export class SimulatedVolumes {
     return { epoch: 0, ...image, base: base && visible.base(base)?.content };
   }
 
-  /** The current state of a volume. */
-  image(uid: string): Readonly<Image> | undefined {
-    return this.visible.images.get(uid);
+  /** The current state of a volume. With `pool`, that of its image there. */
+  image(uid: string, pool?: string): Readonly<Image> | undefined {
+    return pool === undefined ? this.visible.images.get(uid) : this.visible.imageIn(uid, pool);
   }
 
   /**
@@ -218,11 +231,12 @@ export class SimulatedVolumes {
     for (const { uid, pool, sizeMib, mirror } of volumes) {
       if (mirror !== undefined) continue;
       const { mark } = this.tenant;
-      const { images, others } = this.#mounted;
+      const disk = this.#mounted;
       const empty = { mark, uid, pool, epoch, sizeMib, content: 0 };
-      const image = images.get(uid) ?? this.#other(uid, others.images) ?? empty;
+      const image = disk.imageIn(uid, pool) ?? this.#other(uid, disk.others.images) ?? empty;
       image.epoch = epoch;
-      images.set(uid, image);
+      disk.put(image);
+      this.poolMoves.opened(uid);
       this.#onData(uid, 'found', image.content);
     }
     this.#tell();
@@ -277,10 +291,15 @@ export class SimulatedVolumes {
   }
 
   #tell(): void {
-    const { images, copies, others } = this.visible;
-    const { failure } = this;
+    const { images, twins, copies, others } = this.visible;
+    const isSeen = ({ pool }: Image): boolean => this.#failureOf(pool) === undefined || !this.#isSecondLate;
+    const failed = [DEFAULT_POOL, ...(this.secondPool === undefined ? [] : [this.secondPool])].flatMap((pool) => {
+      const failure = this.#failureOf(pool);
+      return failure?.ok === false ? { pool, message: failure.message } : [];
+    });
+    const all = [...images.values(), ...twins.values(), ...others.images].filter(isSeen);
     this.#listener?.observed(
-      [...images.values(), ...others.images].map(({ mark, uid, pool, epoch, content, sizeMib, released }) => ({
+      all.map(({ mark, uid, pool, epoch, content, sizeMib, released, move }) => ({
         mark,
         uid,
         pool,
@@ -288,8 +307,9 @@ export class SimulatedVolumes {
         sizeMib,
         usedBytes: Math.max(0, content),
         ...(released !== undefined && { released }),
+        ...(move !== undefined && { move }),
       })),
-      [...copies.values(), ...others.copies].map(({ mark, uid, pool, move, epoch, parts }) => ({
+      [...copies.values(), ...others.copies].filter(isSeen).map(({ mark, uid, pool, move, epoch, parts }) => ({
         mark,
         uid,
         pool,
@@ -298,8 +318,12 @@ export class SimulatedVolumes {
         copiedBytes: parts,
         isWhole: parts === COPY_PARTS,
       })),
-      failure?.ok === false ? [{ pool: DEFAULT_POOL, message: failure.message }] : undefined,
+      failed.length > 0 ? failed : undefined,
     );
+  }
+
+  #failureOf(pool: string): VolumeOutcome | undefined {
+    return this.failure ?? (this.#isSecondLate && pool === this.secondPool ? NOT_MOUNTED : undefined);
   }
 
   #perform(incarnation: number, token: number, action: VolumeAction): void {
@@ -312,10 +336,16 @@ export class SimulatedVolumes {
       this.#copyPart(incarnation, token, action);
       return;
     }
+    if (action.type === 'copyToPool') {
+      this.#stepThrough(incarnation, token, this.poolMoves.copy(action));
+      return;
+    }
+    if (action.type === 'discard') this.poolMoves.abort(action.volume.uid);
+    const finish = action.type === 'switch' ? this.poolMoves.switch(action) : () => this.#do(action);
     this.#time.after(this.#between(ACTION_MS), () => {
       if (power !== this.#power) return;
       const fails = this.isFlaky && this.#random.below(1_000) < FAIL_PERMILLE;
-      const outcome = fails ? NO_ROOM : (this.failure ?? this.#do(action));
+      const outcome = fails ? NO_ROOM : (this.#failureOf(action.volume.pool) ?? finish());
       if (outcome.ok) this.#tell();
       if (incarnation === this.#incarnation) this.#listener?.done(token, outcome);
     });
@@ -407,9 +437,9 @@ export class SimulatedVolumes {
     return { ok: true };
   }
 
-  #do(action: Exclude<VolumeAction, { type: 'copy' } | Transfer>): VolumeOutcome {
+  #do(action: Exclude<VolumeAction, { type: 'copy' | 'copyToPool' | 'switch' } | Transfer>): VolumeOutcome {
     const { uid, pool } = action.volume;
-    const { images, copies, others } = this.visible;
+    const { images, twins, copies, others } = this.visible;
     const { mark } = this.tenant;
     switch (action.type) {
       case 'create':
@@ -423,11 +453,15 @@ export class SimulatedVolumes {
         return { ok: true };
       }
       case 'remove': {
+        if (twins.get(uid)?.pool === pool && twins.delete(uid)) return { ok: true };
         const image = images.get(uid);
+        if (image !== undefined && image.pool !== pool) return { ok: true };
         if (image === undefined && !copies.has(uid) && !this.#removed.has(uid)) this.#other(uid, others.images);
         this.#removed.add(uid);
         images.delete(uid);
         copies.delete(uid);
+        const twin = twins.get(uid);
+        if (twin !== undefined) this.#disk.put(twin);
         if (image !== undefined) this.#onData(uid, 'removed', image.content);
         return { ok: true };
       }
@@ -446,7 +480,8 @@ export class SimulatedVolumes {
           return { ok: false, reason: 'VolumeMissing', message: 'there is no complete copy', retriable: true };
         }
         copies.delete(uid);
-        images.set(uid, { mark, uid, pool, epoch: copy.epoch, content: copy.content, sizeMib: copy.sizeMib });
+        const { epoch, content, sizeMib, move } = copy;
+        this.#disk.put({ mark, uid, pool, epoch, content, sizeMib, move });
         return { ok: true };
       }
     }

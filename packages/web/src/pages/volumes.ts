@@ -44,6 +44,7 @@ function note(volume: VolumeView): View {
   if (mirror?.nextPeer !== undefined) return `gets the peer ${mirror.nextPeer}`;
   if (restoring !== undefined)
     return restoring.problem ?? (standalone && restoring.snapshot === null ? 'is being created' : 'is being restored');
+  if (volume.poolMove) return `moves to the pool ${volume.poolMove.to}: ${bytes(volume.poolMove.copiedBytes)} copied`;
   if (move !== null) return `moves to ${move.to}: ${move.problem ?? `${bytes(move.copiedBytes)} copied`}`;
   if (replaced !== undefined && moveFailure === null) {
     return [`replaced by a ${replaced.by}; has the writes of ${replaced.vm} since `, age(replaced.afterMs, ' ago')];

@@ -14,6 +14,7 @@ import { type Note, noteFields } from '@n3x/core/model/note';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { tooSmall } from '@n3x/core/model/volume';
+import { poolMoveNotes } from '@n3x/core/notes/pool-move';
 import { endedSince } from '@n3x/core/notes/protections';
 import { resolvedNotes, takenVolumeNotes } from '@n3x/core/notes/taken-volume';
 import { growthNote } from '@n3x/core/notes/vm-change';
@@ -132,8 +133,18 @@ async function detachVolume(call: Call<'detachVolume'>): Promise<RouteResult<'de
 /** `POST /v1/volumes/:ref/move` */
 async function moveVolume(call: Call<'moveVolume'>): Promise<RouteResult<'moveVolume'>> {
   const uid = await uidOf(call, call.params.ref);
-  const result = await call.command({ type: 'volumeMove', uid, host: call.body.host });
-  return changedVolume(await call.stateAt(result.index), uid, result);
+  const { host = '', pool } = call.body;
+  const before = call.stateNow();
+  const owned = volumeOf(before, uid);
+  // A small volume may have arrived by the time of the answer.
+  const notes = owned === undefined || pool === undefined ? [] : poolMoveNotes(before, owned, pool);
+  const result = await call.command(
+    pool === undefined ? { type: 'volumeMove', uid, host } : { type: 'volumePoolMove', uid, pool },
+  );
+  return {
+    ...changedVolume(await call.stateAt(result.index), uid, result),
+    ...noteFields(result.changed ? notes : []),
+  };
 }
 
 /** `POST /v1/volumes/:ref/move/cancel` */

@@ -14,12 +14,15 @@ import { assert } from '@n3x/core/base/assert';
 import { DriverFailure } from '../../base/failure.ts';
 import type { Result } from '../qmp/commands.ts';
 import type { Qmp } from '../qmp/qmp.ts';
+import { unlessRefused } from '../qmp/request.ts';
 import { findDisk } from './guest-disks.ts';
 import { whilePaused, withControl } from './guest-pause.ts';
 import type { RunningGuest } from './running-guests.ts';
 
 /** The names of n3x's jobs and of their targets begin with this. */
 export const PREFIX = 'n3x-copy-';
+/** The name of a target that is to become the guest's disk begins with this. */
+export const SUCCESSOR = 'n3x-disk-';
 /** The major version of QEMU from which on a job may surely start while its guest writes. */
 export const STARTS_SAFELY = 9;
 /** Longest pause in ms for the start of a job. */
@@ -34,6 +37,18 @@ export const GRANULARITY = 512;
 
 type Job = Result<'query-block-jobs'>[number];
 
+/** A target that is to become the guest's disk. */
+export interface Successor {
+  readonly node: string;
+  /** Whether the caller copies the present data. The job starts paused, and only notes each write until {@link followWrites}. */
+  readonly isPrefilled: boolean;
+  readonly isDevice: boolean;
+  readonly isDirect: boolean;
+  readonly mayUseIoUring: boolean;
+  /** Whether the guest sees only the first part of the image. */
+  readonly isCut: boolean;
+}
+
 /** One image of a guest, and the file that gets its data. */
 export interface DiskMirror {
   /** Name of the volume, for messages. */
@@ -41,6 +56,7 @@ export interface DiskMirror {
   readonly image: string;
   /** Makes an empty file of `bytes`, and calls `use` with a path at which QEMU can open it. */
   offer(bytes: number, use: (path: string) => Promise<unknown>): Promise<void>;
+  readonly successor?: Successor;
 }
 
 /** The jobs of n3x. */
@@ -71,17 +87,18 @@ export async function areReady(control: Qmp, count: number): Promise<boolean> {
   return jobs.every(({ status }) => status === 'ready' || status === 'standby');
 }
 
-/** `devices` has the drive for the id of each job, which is also the name of its target. */
-async function startJobs(control: Qmp, devices: ReadonlyMap<string, string>): Promise<void> {
-  for (const [id, device] of devices) {
+/** The drive for the id of each job. The id is also the name of its target, unless that is a successor. */
+type Drives = ReadonlyMap<string, { readonly device: string; readonly successor: Successor | undefined }>;
+
+async function startJobs(control: Qmp, devices: Drives): Promise<void> {
+  for (const [id, { device, successor }] of devices) {
     await control.execute('blockdev-mirror', {
       'job-id': id,
       device,
-      target: id,
-      sync: 'full',
+      target: successor?.node ?? id,
       granularity: GRANULARITY,
-      // Writes go to both files, so the job catches up with every guest.
-      'copy-mode': 'write-blocking',
+      // Writes go to both files, so the job catches up with every guest. But a prefill could overwrite them with older data.
+      ...(successor?.isPrefilled === true ? { sync: 'none' } : { sync: 'full', 'copy-mode': 'write-blocking' }),
       // This stops only the job. With `report`, it would end while the guest runs.
       'on-source-error': 'stop',
       'on-target-error': 'stop',
@@ -97,10 +114,44 @@ async function jobsHaveBitmaps(control: Qmp): Promise<void> {
   }
 }
 
+async function addSuccessor(control: Qmp, successor: Successor, filename: string, bytes: number): Promise<void> {
+  const { node, isDevice, isDirect, mayUseIoUring, isCut } = successor;
+  const add = (aio: string) => {
+    const both = { discard: 'unmap', cache: { direct: isDirect } };
+    const file = { driver: isDevice ? 'host_device' : 'file', filename, aio, ...both };
+    return control.execute('blockdev-add', {
+      driver: 'raw',
+      'node-name': node,
+      file,
+      ...both,
+      ...(isCut && { size: bytes }),
+    });
+  };
+  // Not every build of QEMU has it.
+  if (!mayUseIoUring || (await unlessRefused(add('io_uring'))) === undefined) await add('threads');
+}
+
+async function pauseJob(control: Qmp, id: string): Promise<void> {
+  await control.execute('job-pause', { id });
+  for (const deadline = performance.now() + END_MS; performance.now() < deadline; await sleep(1)) {
+    if ((await ownJobs(control)).every(({ status }) => status === 'paused' || status === 'standby')) return;
+  }
+  throw new Error('its job did not pause in time');
+}
+
+/** Lets the jobs of prefilled targets copy the writes since their start. From QEMU 8.2 on, later writes go to both files. */
+export async function followWrites(control: Qmp): Promise<void> {
+  const canChange = (await control.execute('query-commands')).some(({ name }) => name === 'block-job-change');
+  for (const { device: id } of await ownJobs(control)) {
+    await control.execute('job-resume', { id });
+    if (canChange) await control.execute('block-job-change', { id, type: 'mirror', 'copy-mode': 'write-blocking' });
+  }
+}
+
 /** Starts a job for each disk. After a rejection, some of them may run. */
 export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMirror[]): Promise<void> {
-  const devices = new Map<string, string>();
-  for (const [at, { name, image, offer }] of mirrors.entries()) {
+  const devices = new Map<string, { device: string; successor: Successor | undefined }>();
+  for (const [at, { name, image, offer, successor }] of mirrors.entries()) {
     const disk = await withControl(guest, (control) => findDisk(control, guest, image));
     if (disk === undefined) {
       const message = `the QEMU of ${guest.name} has no drive with the volume ${name}: restart or stop the VM first`;
@@ -110,17 +161,25 @@ export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMi
     // The caller syncs the target. If QEMU did, it would do so while the guest is paused.
     const target = { driver: 'file', discard: 'unmap', 'detect-zeroes': 'unmap', cache: { 'no-flush': true } };
     await offer(disk.bytes, (filename) =>
-      withControl(guest, (control) => control.execute('blockdev-add', { ...target, 'node-name': id, filename })),
+      withControl<unknown>(guest, (control) =>
+        successor === undefined
+          ? control.execute('blockdev-add', { ...target, 'node-name': id, filename })
+          : addSuccessor(control, successor, filename, disk.bytes),
+      ),
     );
-    devices.set(id, disk.device);
+    devices.set(id, { device: disk.device, successor });
   }
   const { qemu } = await withControl(guest, (control) => control.execute('query-version'));
-  if (qemu.major >= STARTS_SAFELY) return await withControl(guest, (control) => startJobs(control, devices));
-  await whilePaused(guest, async (control) => {
-    assert(control !== undefined, 'only QEMU has jobs');
-    await startJobs(control, devices);
-    await jobsHaveBitmaps(control);
-  });
+  if (qemu.major >= STARTS_SAFELY) await withControl(guest, (control) => startJobs(control, devices));
+  else {
+    await whilePaused(guest, async (control) => {
+      assert(control !== undefined, 'only QEMU has jobs');
+      await startJobs(control, devices);
+      await jobsHaveBitmaps(control);
+    });
+  }
+  for (const [id, { successor }] of devices)
+    if (successor?.isPrefilled === true) await withControl(guest, (control) => pauseJob(control, id));
 }
 
 /** Whether all `count` targets have the data of their disks, and follow each write. Rejects if a job has failed or ended. */
@@ -157,6 +216,8 @@ export async function removeMirrors(guest: RunningGuest): Promise<void> {
     for (const { device: id } of await endedJobs(control)) await control.execute('job-dismiss', { id });
     for (const { 'node-name': name } of await control.execute('query-named-block-nodes', { flat: true })) {
       if (name.startsWith(PREFIX)) await control.execute('blockdev-del', { 'node-name': name });
+      // QEMU refuses for the one that a drive has.
+      if (name.startsWith(SUCCESSOR)) await unlessRefused(control.execute('blockdev-del', { 'node-name': name }));
     }
   });
 }

@@ -15,7 +15,7 @@ import { lstat } from '../../base/disk.ts';
 import { unlessGone } from '../../base/files.ts';
 import { socketOf } from '../qmp/process-arguments.ts';
 import type { Qmp } from '../qmp/qmp.ts';
-import { CommandRefused } from '../qmp/request.ts';
+import { unlessRefused } from '../qmp/request.ts';
 import { withControl } from './guest-pause.ts';
 import { NbdClient } from './nbd-client.ts';
 import type { RunningGuest } from './running-guests.ts';
@@ -55,14 +55,6 @@ async function until(what: string, isOver: () => Promise<boolean>): Promise<void
   for (const deadline = performance.now() + END_MS; !(await isOver()); await sleep(1)) {
     if (performance.now() > deadline) throw new Error(`${what} did not end in time`);
   }
-}
-
-/** Resolves to undefined if QEMU refuses. */
-function unlessRefused<T>(work: Promise<T>): Promise<T | undefined> {
-  return work.catch((error: unknown) => {
-    if (error instanceof CommandRefused) return undefined;
-    throw error;
-  });
 }
 
 async function exportsOf(control: Qmp, prefix: string): Promise<string[]> {

@@ -21,6 +21,14 @@ export class CommandRefused extends Error {
   }
 }
 
+/** Resolves to undefined if QEMU refuses. */
+export function unlessRefused<T>(work: Promise<T>): Promise<T | undefined> {
+  return work.catch((error: unknown) => {
+    if (error instanceof CommandRefused) return undefined;
+    throw error;
+  });
+}
+
 /** The line of a command. The answer repeats `id`. */
 export function commandText(execute: string, id: string, given?: object): string {
   return `${JSON.stringify({ execute, arguments: given, id })}\n`;

@@ -22,16 +22,20 @@ import { Slots } from '../../base/slots.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { announceSize } from '../guests/guest-disks.ts';
 import type { Guests } from '../guests/running-guests.ts';
-import type { VolumeSource } from './copy/copy-link.ts';
+import { guardedPath } from '../microvm/place-state.ts';
+import { needRoom, type VolumeSource } from './copy/copy-link.ts';
 import { logReceived } from './copy/range-receiver.ts';
 import { adoptPlace, releasePlace } from './declared/transfer.ts';
+import { copyData } from './images/image-data.ts';
 import { ImageStore } from './images/image-store.ts';
 import type { RawImage } from './mirrors/held-device.ts';
 import type { MirrorDriver } from './mirrors/mirror-driver.ts';
+import { PoolMover } from './pool-moves/pool-mover.ts';
 import type { Pool } from './pools/pool.ts';
-import { IMAGE_FILE } from './pools/pool-driver.ts';
+import { bytesToFill, IMAGE_FILE } from './pools/pool-driver.ts';
 import type { PoolMarks } from './pools/pool-marks.ts';
 import type { PoolReads } from './pools/pool-reads.ts';
+import { LiveCopies } from './snapshots/live-copies.ts';
 import { baseIn, fetchSnapshot } from './snapshots/snapshot-fetch.ts';
 import { SnapshotStore } from './snapshots/snapshot-store.ts';
 import { FullPools } from './volumes/full-pools.ts';
@@ -42,6 +46,7 @@ import { UnsoundPools } from './volumes/unsound-pools.ts';
 import { copyVolume } from './volumes/volume-copy.ts';
 import { VolumeStore } from './volumes/volume-store.ts';
 
+const MIB = 1_048_576;
 /** Time in ms between two checks of the pools. */
 const POLL_MS = 5_000;
 /** Maximum number of concurrent copies of volumes into one pool, and of snapshots. Others wait. */
@@ -81,6 +86,9 @@ export class VolumeDriver implements VolumePort {
   readonly store: VolumeStore;
   readonly snapshots: SnapshotStore;
   readonly images: ImageStore;
+  /** The mirror jobs in the guests of this host. */
+  readonly liveCopies: LiveCopies;
+  readonly #mover: PoolMover;
   readonly #options: VolumeDriverOptions;
   readonly #unreadable = new Set<string>();
   /** Names of the pools that had failed at the last poll. */
@@ -123,6 +131,14 @@ export class VolumeDriver implements VolumePort {
     this.#unsound = new UnsoundPools(options.journal);
     this.snapshots = new SnapshotStore(this.store, member);
     this.images = new ImageStore(this.store, member);
+    this.liveCopies = new LiveCopies(options.journal);
+    this.#mover = new PoolMover({
+      store: this.store,
+      copies: this.liveCopies,
+      guests: () => options.guests?.(),
+      linkOf: (vm, { name, declared }) => guardedPath(this.#vmHost().layout, vm, declared?.path ?? `${name}.img`),
+      onChange: () => void this.observe(),
+    });
   }
 
   /**
@@ -152,7 +168,7 @@ export class VolumeDriver implements VolumePort {
   perform(token: number, action: VolumeAction): void {
     const work = this.#perform(token, action);
     // These may copy or wait for minutes, which must not delay the end of n3xd. The next daemon repeats them.
-    if (['restore', 'grow', 'adopt', 'release'].includes(action.type) || 'image' in action) return;
+    if (['restore', 'grow', 'adopt', 'release', 'copyToPool'].includes(action.type) || 'image' in action) return;
     this.#working.add(work);
     void work.finally(() => this.#working.delete(work));
   }
@@ -164,6 +180,7 @@ export class VolumeDriver implements VolumePort {
   async attach(vm: Pick<DriverVm, 'name' | 'epoch' | 'volumes'>, linkOf: (image: string) => string): Promise<void> {
     const volumes = await this.#linkMirrors(vm, linkOf);
     for (const volume of volumes) {
+      this.#mover.starts(volume.uid);
       const found = await this.store.find(volume);
       const problem = volumeProblem(vm.name, volume, found, this.#options.hostName);
       if (problem !== undefined) throw new DriverFailure(problem.reason, problem.message, true);
@@ -255,6 +272,7 @@ export class VolumeDriver implements VolumePort {
 
   /** Aborts running copies. Their durable parts stay. Resolves once they have ended. */
   async abortCopies(): Promise<void> {
+    this.#mover.abortAll();
     this.#copying.abort();
     this.#copying = new AbortController();
     await Promise.all(this.#copies);
@@ -310,8 +328,7 @@ export class VolumeDriver implements VolumePort {
     } catch (error) {
       outcome = failedOutcome(error);
       // A volume that is half removed is no longer reported, so no action would finish that.
-      if (action.type === 'remove' || action.type === 'discard' || action.type === 'accept')
-        this.#sweepAtMs = performance.now();
+      if (['remove', 'discard', 'accept', 'switch'].includes(action.type)) this.#sweepAtMs = performance.now();
       if (!(error instanceof DriverFailure)) {
         const fields = { volume: volume.uid, action: action.type, error: String(error) };
         this.#options.journal.log('error', 'volume.actionFailed', fields);
@@ -337,26 +354,38 @@ export class VolumeDriver implements VolumePort {
         return await this.#grow(action);
       case 'remove':
         // This only saves time later, and a full pool must not keep its volume for it.
-        await this.snapshots.keepViewed(action.volume).catch(() => undefined);
+        if (action.isSuperseded !== true) await this.snapshots.keepViewed(action.volume).catch(() => undefined);
         return await this.store.remove(action.volume);
       case 'copy':
         return await this.#copy(action);
       case 'accept':
         return await this.store.accept(action.volume, action.move);
+      case 'copyToPool':
+        return await this.#mover.copy(action);
+      case 'switch':
+        return await this.#mover.switch(action);
       case 'discard':
-        return await this.store.discard(action.volume);
+        return await this.#mover.discard(action.volume);
     }
   }
 
   async #restore({ volume, from }: Extract<VolumeAction, { type: 'restore' }>): Promise<void> {
-    await this.store.restore(volume, async () => {
+    const find = async () => {
       const part = await this.snapshots.part(from);
-      if (part === undefined) {
-        throw new DriverFailure('VolumeMissing', `this host does not have the snapshot ${from.snapshot}`, true);
-      }
-      if (part.pool === volume.pool) return part.directory;
-      const message = `the snapshot ${from.snapshot} is in the pool ${part.pool}, and can be restored only there`;
-      throw new DriverFailure('Unsupported', message, false);
+      if (part !== undefined) return part;
+      throw new DriverFailure('VolumeMissing', `this host does not have the snapshot ${from.snapshot}`, true);
+    };
+    if ((await this.store.find(volume)) !== undefined) return;
+    const part = await find();
+    if (part.pool === volume.pool) return await this.store.restore(volume, async () => (await find()).directory);
+    // The volume has moved to another pool since.
+    await this.store.make(volume, async (driver, directory) => {
+      const { bytes = 0, usedBytes = 0 } = (await part.driver.size(part.directory)) ?? {};
+      if (bytes === 0) throw new DriverFailure('VolumeMissing', `the snapshot ${from.snapshot} is gone`, true);
+      needRoom(`volume ${volume.name}`, volume.pool, await bytesToFill(driver), usedBytes);
+      await driver.create(directory, Math.max(bytes, volume.sizeMib * MIB));
+      await copyData(part, { driver, directory }, bytes);
+      return volume.sizeMib;
     });
   }
 
@@ -419,7 +448,7 @@ export class VolumeDriver implements VolumePort {
   async #sweep(): Promise<void> {
     this.#sweepAtMs = Number.POSITIVE_INFINITY;
     try {
-      await this.store.sweep();
+      await Promise.all([this.store.sweep(), this.#mover.settle()]);
       this.#failedSweeps = 0;
     } catch (error) {
       this.#sweepAtMs = performance.now() + backoffDelay(++this.#failedSweeps);

@@ -51,9 +51,14 @@ t.test('volume move asks for it, waits for it, and takes it back', async (t) => 
     'nothing to wait for',
   );
   api.on('cancelVolumeMove', () => ({ volume: makeVolume(), changed: true, index: 13 }));
-  t.match(await ctl('v3-0', '--cancel'), { code: 0, stdout: 'volume v3-0: move cancelled; it stays on n1\n' });
+  t.match(await ctl('v3-0', '--cancel'), {
+    code: 0,
+    stdout: 'volume v3-0: move cancelled; it stays on n1, in the pool default\n',
+  });
   api.on('cancelVolumeMove', () => ({ volume: THERE, changed: false, index: 13 }));
-  t.match(await ctl('v3-0', '--cancel'), { stdout: 'volume v3-0: unchanged, it is not moving; it stays on n2\n' });
+  t.match(await ctl('v3-0', '--cancel'), {
+    stdout: 'volume v3-0: unchanged, it is not moving; it stays on n2, in the pool default\n',
+  });
 });
 
 t.test('a move that came to nothing says why', async (t) => {

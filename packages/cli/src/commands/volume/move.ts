@@ -1,14 +1,19 @@
-/** The verbs that move a detached volume, and the second image of a mirror. */
+/** The verbs that move a volume, and the second image of a mirror. */
 import type { RouteResult } from '@n3x/core/api/routes';
+import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
+import { CommandFailure } from '../../output/error-report.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { waitForPeer, waitForVolumeMove } from '../../wait/volume-wait.ts';
 
 /** Flags of `volume move`. */
 export interface MoveFlags {
   readonly to?: string;
+  readonly pool?: string;
   readonly cancel?: true;
+  readonly dryRun?: true;
   readonly wait?: boolean;
 }
 
@@ -17,30 +22,42 @@ async function show(context: Context, answer: RouteResult<'moveVolume'>, ref: st
   await context.show({ ...answer }, { names: [uid], text: () => `volume ${uid}: ${done}\n` });
 }
 
-/** `volume move VOLUME --to HOST [--wait]`, or `--cancel` to take it back. */
+/** `volume move VOLUME --pool POOL|--to HOST [--wait|--dry-run]`, or `--cancel` to take it back. */
 export async function move(context: Context, [ref = '']: readonly string[], flags: MoveFlags): Promise<void> {
   context.refuseStale();
   if (flags.cancel === true) {
     const answer = await context.call('cancelVolumeMove', { params: { ref } });
     const done = answer.changed ? 'move cancelled' : 'unchanged, it is not moving';
-    return await show(context, answer, ref, `${done}; it stays on ${answer.volume?.host ?? 'no host'}`);
+    const { host, pool } = answer.volume ?? {};
+    return await show(
+      context,
+      answer,
+      ref,
+      `${done}; it stays on ${host ? `${host}, in the pool ${pool}` : 'no host'}`,
+    );
   }
-  const { to } = flags;
-  if (to === undefined) {
-    throw new UsageError('name the new host with --to', 'or cancel a move with --cancel');
+  const { to: host, pool, dryRun } = flags;
+  if (host === undefined && pool === undefined) {
+    throw new UsageError('name the new pool with --pool, or the new host with --to', 'or cancel a move with --cancel');
   }
   const deadlines = waitDeadlines(context, flags.wait === true);
-  const answer = await context.call('moveVolume', {
-    deadline: deadlines.request,
-    params: { ref },
-    body: { host: to },
-  });
-  const { volume } = answer;
-  if (flags.wait !== true || volume === null || volume.move === null) {
-    return await show(context, answer, ref, answer.changed ? `moves to ${to}` : 'unchanged');
+  const body = pool === undefined ? { host } : { pool };
+  const answer = await context.call('moveVolume', { deadline: deadlines.request, params: { ref }, body, dryRun });
+  const { volume, changed, notes = [] } = answer;
+  const to = pool === undefined ? host : `the pool ${pool}`;
+  if (dryRun) {
+    const lines = [changed ? `would move to ${to}` : 'unchanged', ...notes.map((note) => `    ${printable(note)}`)];
+    return await show(context, answer, ref, [...lines, 'nothing was changed'].join('\n'));
+  }
+  context.showNotes(answer);
+  if (flags.wait !== true || volume === null || (volume.move ?? volume.poolMove) === undefined) {
+    // A move of a small volume may fail before the answer.
+    if (changed && volume?.moveFailure)
+      throw new CommandFailure(ERROR_CODES.refused, `volume ${volume.uid} stays: ${printable(volume.moveFailure)}`);
+    return await show(context, answer, ref, changed ? `moves to ${to}` : 'unchanged');
   }
   const moved = await waitForVolumeMove(context, volume, deadlines.whole);
-  await show(context, { ...answer, volume: moved }, ref, `moved to ${moved.host ?? to}`);
+  await show(context, { ...answer, volume: moved }, ref, `moved to ${to}`);
 }
 
 /** `volume replace-peer VOLUME [--to HOST] [--wait]`. */

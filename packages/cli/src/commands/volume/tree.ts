@@ -54,15 +54,28 @@ export function addVolumes(program: Command, terminal: Terminal): void {
   addSnapshots(volume, terminal);
   add({
     name: 'move',
-    description: 'move a detached volume to another host',
+    description: 'move a volume to another pool, or a detached one to another host',
     work: { until: 'the volume has moved' },
-    examples: ['n3xctl volume move v5-0 --to n2 --wait', 'n3xctl volume move v5-0 --cancel'],
-    notes: 'The volumes of a VM move with it: "n3xctl vm migrate".',
+    examples: [
+      'n3xctl volume move db/root --pool nvme --wait',
+      'n3xctl volume move v5-0 --to n2 --wait',
+      'n3xctl volume move v5-0 --cancel',
+    ],
+    notes:
+      'A VM on QEMU keeps running while its volume moves to another pool. Snapshots stay in the old pool. To another host, the volumes of a VM move with it: "n3xctl vm migrate".',
     load: async () => (await import('./move.ts')).move,
   })
     .argument(...VOLUME)
     .option('--to <host>', 'the new host')
-    .addOption(new Option('--cancel', 'cancel a move; the volume stays on its host').conflicts('to'));
+    .addOption(new Option('--pool <pool>', 'the new pool, on the same host').conflicts('to'))
+    .addOption(
+      new Option('--dry-run', 'show what would happen to its snapshots and replicas, and change nothing').conflicts(
+        'wait',
+      ),
+    )
+    .addOption(
+      new Option('--cancel', 'cancel a move; the volume stays where it is').conflicts(['to', 'pool', 'dryRun']),
+    );
   add({
     name: 'replace-peer',
     description: 'mirror the DRBD volumes of a VM to another host',

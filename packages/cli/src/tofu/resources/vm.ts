@@ -36,6 +36,15 @@ async function declarationOf(task: Task, settings: Settings): Promise<Declaratio
       const message = `volume ${real.name} of vm ${id} cannot shrink: set size_mib to at least ${real.sizeMib}`;
       throw new N3xError(ERROR_CODES.refused, message);
     }
+    // The same holds for the pool that it began in.
+    if (
+      volume.pool !== undefined &&
+      volume.pool !== real.pool &&
+      volume.pool === (entryOf(vm, real.name)?.pool ?? DEFAULT_POOL)
+    ) {
+      const message = `volume ${real.name} of vm ${id} is in the pool ${real.pool}: set pool to that, or run \`n3xctl volume move ${real.uid} --pool ${volume.pool}\``;
+      throw new N3xError(ERROR_CODES.refused, message);
+    }
     if (real.sizeMib < volume.sizeMib && entryOf(vm, volume.name)?.sizeMib === volume.sizeMib) {
       task.warn(`volume ${real.name} of vm ${id} grows only by \`n3xctl volume grow ${real.uid} ${volume.sizeMib}M\``);
     }

@@ -42,7 +42,9 @@ export function withLateVolumes(turn: Turn, vm: Vm, found: ObservedVm | undefine
   const rest =
     waiting.length === 0 ? step : saying(RESTART_NEEDED, `gets its volume ${waiting.join(', ')} at its next start`);
   const { name, uid, epoch, volumes: all = [] } = driverVm(vm, vm.assignment?.epoch ?? 0);
-  const volumes = all.filter((one) => uids.includes(one.uid) && !waiting.includes(one.name));
+  // The action would link the image that such a volume is leaving.
+  const resting = late.flatMap((one) => (one.poolMove === undefined ? one.uid : []));
+  const volumes = all.filter((one) => resting.includes(one.uid) && !waiting.includes(one.name));
   if (volumes.length === 0) return rest;
   const action: DriverAction = { type: 'plug', name, uid, epoch, source, volumes };
   const attempt = backoff.attempt(name, 'plug', purposeOf(action));

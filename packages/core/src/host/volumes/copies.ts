@@ -174,7 +174,7 @@ export function isWanted(state: ClusterState, hostId: number, copy: ObservedCopy
   const found = volumeOf(state, copy.uid);
   if (found === undefined) return false;
   const { volume, vm } = found;
-  if (volume.place?.hostId === hostId && volume.place.move === copy.move) return true;
+  if (volume.place?.hostId === hostId && [volume.place.move, volume.poolMove?.index].includes(copy.move)) return true;
   const move = movingTo(volume, vm);
   return move?.index === copy.move && move.targetId === hostId;
 }
@@ -233,7 +233,8 @@ function acceptOrDiscardCopies(input: CopyInput, steps: CopySteps): void {
   for (const copy of copies.values()) {
     const volume = volumeOf(state, copy.uid)?.volume;
     // The copy is deleted together with its volume.
-    if (volume?.place?.hostId === hostId && 'deleting' in volume && volume.deleting === true) continue;
+    const isDeleted = volume?.place?.hostId === hostId && 'deleting' in volume && volume.deleting === true;
+    if (isDeleted && copy.pool === volume.pool) continue;
     if (volume !== undefined && copyToAccept(volume, hostId, copies) !== undefined) {
       offer(input, steps, { type: 'accept', volume: hostVolume(volume), move: copy.move });
     } else if (!isWanted(state, hostId, copy)) {

@@ -24,6 +24,7 @@ import { volumeImageOn } from '../images/start-hold.ts';
 import { isBeforeRecovery, isLostOrUnapplied } from '../lost-future.ts';
 import { type ChangeCommand, type ChangeInput, reconcileChanges } from './changes.ts';
 import { type CopyCommand, hasRunWithCopy, hostVolume, isWanted, offer, reconcileCopies } from './copies.ts';
+import { type PoolMoveCommand, type PoolMoveFacts, reconcilePoolMoves } from './pool-moves.ts';
 import { type TransferInput, transferStep } from './transfer.ts';
 
 /** Commands from a reconciliation, each with a key that identifies the decision. */
@@ -32,7 +33,8 @@ export interface VolumeProposal {
   readonly command:
     | Extract<Command, { type: 'volumesCreated' | 'volumeReport' | 'volumeRemoved' | 'vmVolumesTransferred' }>
     | CopyCommand
-    | ChangeCommand;
+    | ChangeCommand
+    | PoolMoveCommand;
 }
 
 /** Input of a reconciliation. */
@@ -41,6 +43,8 @@ export interface VolumeInput extends TransferInput, ChangeInput, Pick<FoundVolum
   readonly mayReport: (uid: string, change: number, sizeMib: number) => boolean;
   /** Whether a disk has a volume with this uid, even with the mark of another cluster or host. */
   readonly isFound?: (uid: string) => boolean;
+  /** Without these, no volume moves to another pool. */
+  readonly poolMoves?: PoolMoveFacts;
 }
 
 /** Result of a reconciliation. */
@@ -93,6 +97,7 @@ export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
     if (vm.volumeTransfer === undefined) createVolumes(input, steps, vm);
     else transferVolumes(input, steps, vm);
   }
+  moveBetweenPools(input, steps);
   removeDeleted(input, steps);
   removeCopySources(input, steps);
   restoreAndGrow(input, steps);
@@ -135,12 +140,26 @@ function transferVolumes(input: VolumeInput, steps: VolumeReconciliation, vm: Vm
   else steps.proposals.push({ key: `vmVolumesTransferred/${vm.uid}`, command: step.report });
 }
 
+function moveBetweenPools(input: VolumeInput, steps: VolumeReconciliation): void {
+  if (input.poolMoves === undefined) return;
+  const { actions, reports } = reconcilePoolMoves({ ...input, ...input.poolMoves });
+  for (const action of actions) offer(input, steps, action);
+  for (const command of reports) steps.proposals.push({ key: `${command.type}/${command.uid}`, command });
+}
+
+/** The image of a volume. An old one may be left in a pool that the volume has moved out of. */
+function imageOf({ observed }: VolumeInput, volume: HostVolume): HostVolume {
+  return { ...hostVolume(volume), pool: observed.get(volume.uid)?.pool ?? volume.pool };
+}
+
 function removeDeleted(input: VolumeInput, steps: VolumeReconciliation): void {
   const { state, hostId, copies } = input;
   for (const volume of state.table('volume').all()) {
     if (volume.deleting !== true || volume.place?.hostId !== hostId) continue;
     const { uid } = volume;
-    if (isOnDisk(input, uid) || copies.has(uid)) offer(input, steps, { type: 'remove', volume: hostVolume(volume) });
+    if (volume.poolMove !== undefined) continue;
+    if (isOnDisk(input, uid) || copies.has(uid))
+      offer(input, steps, { type: 'remove', volume: imageOf(input, volume) });
     else reportRemoved(input, steps, volume);
   }
 }
@@ -151,7 +170,7 @@ function removeCopySources(input: VolumeInput, steps: VolumeReconciliation): voi
   for (const uid of state.indexes.formerOn(hostId)) {
     const found = volumeOf(state, uid);
     if (found?.volume.former?.hostId !== hostId || isNewestKnown(found)) continue;
-    if (isOnDisk(input, uid)) removeOld(input, steps, hostVolume(found.volume));
+    if (isOnDisk(input, uid)) removeOld(input, steps, imageOf(input, found.volume));
     else reportRemoved(input, steps, found.volume);
   }
 }

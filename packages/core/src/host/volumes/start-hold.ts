@@ -7,6 +7,7 @@
 import { restoreAdvice } from '../../machine/backup/record.ts';
 import { originProblem } from '../../machine/snapshot/find.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
+import { hasArrived } from '../../machine/volume/pool-move.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { AttachedVolume, VmVolume } from '../../model/volume.ts';
 import type { FailedPool, ObservedCopy, ObservedVolume } from '../../ports/volumes.ts';
@@ -77,6 +78,24 @@ export function originHold(state: ClusterState, vm: Vm, volume: VmVolume): Volum
   return { phase: 'building', reason: 'RestoringVolumes', message: `restores its volume ${volume.name}` };
 }
 
+/** Why a VM must not start while its volume may be in another pool than the state says. */
+function switchHold(
+  state: ClusterState,
+  volume: VmVolume,
+  image: ObservedVolume | undefined,
+  { failed }: VolumeView,
+): VolumeHold | undefined {
+  const { name, poolMove } = volume;
+  const arrived = image !== undefined && hasArrived(volume, image, state.index) ? image : undefined;
+  const { pool } = arrived ?? (poolMove?.step === 'switch' ? poolMove : {});
+  if (pool === undefined) return undefined;
+  const failure = failed?.find((one) => one.pool === pool);
+  if (failure === undefined)
+    return { phase: 'building', reason: 'CopyingVolumes', message: `switches its volume ${name} to the pool ${pool}` };
+  const message = `volume ${name} may have switched to the pool ${pool}, which has failed: ${failure.message}. Bring it back`;
+  return { phase: 'failed', reason: 'VolumeMissing', message };
+}
+
 function holdOf(
   state: ClusterState,
   vm: Vm,
@@ -93,7 +112,11 @@ function holdOf(
     return { phase: 'building', reason: 'CreatingVolumes', message: `creates its volume ${volume.name}` };
   }
   // A release that the log has given up may still be writing to the VM's directory.
-  if (volume.declared !== undefined && volume.origin === undefined && view.isBusy?.(volume.uid) === true)
+  if (
+    volume.declared !== undefined &&
+    (volume.origin ?? volume.poolMove) === undefined &&
+    view.isBusy?.(volume.uid) === true
+  )
     return { phase: 'building', reason: 'CreatingVolumes', message: `waits for work on its volume ${volume.name}` };
   const { place } = volume;
   if (place?.hostId !== hostId) {
@@ -108,7 +131,11 @@ function holdOf(
     const message = `puts the copy of its volume ${volume.name} in place`;
     return { phase: 'building', reason: 'CopyingVolumes', message };
   }
-  const found = view.observed.get(volume.uid);
+  const image = view.observed.get(volume.uid);
+  const switching = switchHold(state, volume, image, view);
+  if (switching !== undefined) return switching;
+  // An image in another pool is one that the volume has left.
+  const found = image?.pool === volume.pool ? image : undefined;
   const failed = view.failed?.find(({ pool }) => pool === volume.pool);
   if (found === undefined && failed !== undefined) {
     const message = `volume ${volume.name} (${volume.uid}) is in the pool ${volume.pool} of ${place.host}, which has failed: ${failed.message}. Bring it back, or, ${wayOut(vm.name, volume.name)}`;

@@ -19,6 +19,7 @@ import { ownVolumes } from '../marks.ts';
 import { type Schedule, type Turn, Worker } from '../worker.ts';
 import type { CopyTrouble } from './copies.ts';
 import { type HostDisks, inUseProblem } from './guest-volumes.ts';
+import { trueImage } from './pool-moves.ts';
 import { reconcileVolumes } from './reconcile.ts';
 import type { VolumeView } from './start-hold.ts';
 
@@ -37,7 +38,8 @@ const PROGRESS_REPORT_MS = 5_000;
 function purposeOf(action: VolumeAction): string {
   if (action.type === 'create' || action.type === 'grow') return `${action.type}/${action.volume.sizeMib}`;
   if (action.type === 'release') return `release/${action.transfer}`;
-  return action.type === 'copy' || action.type === 'accept' ? `${action.type}/${action.move}` : action.type;
+  if (action.type === 'copyToPool') return `copy/${action.move}`;
+  return 'move' in action ? `${action.type}/${action.move}` : action.type;
 }
 
 /** One action at a time for each volume. */
@@ -48,6 +50,8 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
   readonly #reportedMs = new Map<string, number>();
   /** When progress was last reported, by uid of the moving VM or volume. */
   readonly #progressReportedMs = new Map<string, number>();
+  /** The moves to another pool whose copy is ready, by uid of the volume. */
+  readonly #copied = new Map<string, number>();
   /** Everything on the disks, whoever left it; null before the first observation. */
   #found: FoundVolumes | null = null;
   /** The part that belongs to this host. */
@@ -120,6 +124,8 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     if (action === undefined) return;
     const { uid } = action.volume;
     const fields = { volume: uid, action: action.type };
+    if (outcome.ok && action.type === 'copyToPool') this.#copied.set(uid, action.move);
+    else this.#copied.delete(uid);
     if (outcome.ok) {
       this.#attempts.delete(uid);
       if (action.type !== 'grow') this.#successes.record(uid, purposeOf(action), nowMs, {});
@@ -139,11 +145,16 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
   protected reconcile({ state, current, nowMs }: Turn): void {
     if (this.#found === null) return;
     const running = this.lanes(({ volume }) => volume.uid);
-    this.#observed = ownVolumes(state, this.host.id, this.#found.volumes);
+    const twins: ObservedVolume[] = [];
+    this.#observed = ownVolumes(state, this.host.id, this.#found.volumes, (one, other) => {
+      const chosen = trueImage(state, one, other);
+      twins.push(chosen === one ? other : one);
+      return chosen;
+    });
     this.#copies = ownVolumes(state, this.host.id, this.#found.copies);
     const { volumes, copies, failed = [], unreadable = [] } = this.#found;
     const found = volumes.length + copies.length;
-    this.#others = found - this.#observed.size - this.#copies.size;
+    this.#others = found - this.#observed.size - twins.length - this.#copies.size;
     if (!current) return;
     const { actions, proposals } = reconcileVolumes({
       state,
@@ -153,8 +164,14 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
       failed,
       unreadable,
       isFound: (uid) => volumes.some((one) => one.uid === uid),
+      poolMoves: {
+        guests: this.#guests,
+        twins,
+        isRunning: (uid) => running.has(uid),
+        isCopied: (uid, move) => this.#copied.get(uid) === move,
+      },
       isBusy: (uid, action) =>
-        running.has(uid) ||
+        (running.has(uid) && !(action.type === 'discard' && running.get(uid)?.type === 'copyToPool')) ||
         (action.type === 'remove' && this.#isInUse(state, uid)) ||
         [this.#attempts, this.#successes].some((one) => one.isWaiting(uid, purposeOf(action), nowMs)),
       failure: (uid) => this.failure(uid),
@@ -170,7 +187,8 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     }
     for (const { key, command } of proposals) {
       if (command.type === 'volumeReport') for (const { uid } of command.reports) this.#reportedMs.set(uid, nowMs);
-      const isProgress = command.type === 'vmMoveCopying' || command.type === 'volumeMoveCopying';
+      const isProgress =
+        command.type === 'vmMoveCopying' || command.type === 'volumeMoveCopying' || command.type === 'volumePoolCopy';
       if (isProgress) this.#progressReportedMs.set(command.uid, nowMs);
       this.host.offer(key, command);
     }
@@ -196,11 +214,12 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     const isGone = (uid: string): boolean => !this.#observed?.has(uid) && volumeOf(state, uid) === undefined;
     this.#attempts.forget(isGone);
     for (const uid of this.#reportedMs.keys()) if (isGone(uid)) this.#reportedMs.delete(uid);
+    for (const uid of this.#copied.keys()) if (!this.#copies.has(uid)) this.#copied.delete(uid);
     if (this.#progressReportedMs.size === 0) return;
     const coming = new Set([...state.vmsMovingTo(this.host.id)].map((vm) => vm.uid));
     for (const uid of this.#progressReportedMs.keys()) {
-      if (!coming.has(uid) && state.table('volume').get(uid)?.moving === undefined)
-        this.#progressReportedMs.delete(uid);
+      const moving = state.table('volume').get(uid)?.moving ?? volumeOf(state, uid)?.volume.poolMove;
+      if (!coming.has(uid) && moving === undefined) this.#progressReportedMs.delete(uid);
     }
   }
 }

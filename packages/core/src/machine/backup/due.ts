@@ -9,6 +9,7 @@ import { isHostBound } from '../../model/vm-data.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
+import { changingPool } from '../volume/volume-of.ts';
 import { activeJobs } from './queue.ts';
 import { scheduledOf } from './record.ts';
 
@@ -71,6 +72,7 @@ export function isDue(state: ClusterState, schedule: BackupSchedule, vm: Vm, slo
   // Its snapshot would be refused, and that would count as a failed backup.
   if (isRenaming(vm) || streamOf(vm) !== undefined || isArriving(vm) || (isLeaving(vm) && inForce(state, 6)))
     return false;
+  if (changingPool(state, vm) !== undefined) return false;
   const clockMs = judgeMs(state, nowMs);
   if (slotMs < latest(clockMs, [schedule.createdAtMs, vm.createdAtMs]) || !selects(schedule, vm)) return false;
   if (isUnderTest(state, vm) && inForce(state, 7)) return false;

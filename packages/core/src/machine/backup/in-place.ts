@@ -24,6 +24,7 @@ import { setPower, unknownVm } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import { usedMib } from '../volume/room.ts';
 import { applyVolumeDelete } from '../volume/volume.ts';
+import { changingPool } from '../volume/volume-of.ts';
 import { letGo, ownVolume } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import { activeJobs, addJob, queueRefusal } from './queue.ts';
@@ -85,6 +86,9 @@ export function inPlaceProblem(state: ClusterState, vm: Vm, saved: readonly Save
   if (vm.deleting) return 'it is being deleted: wait until it is gone, and leave out --in-place';
   if (vm.foundVolumes !== undefined) return volumesDifferProblem(vm);
   if (vm.volumeTransfer !== undefined) return 'its data is being transferred: wait for that';
+  const moving = changingPool(state, vm);
+  if (moving !== undefined)
+    return `${moving.name} moves to another pool: wait for that, or run \`n3xctl volume move ${moving.uid} --cancel\``;
   const other = activeJobs(state).find(({ creates, replaces }) => (creates ?? replaces)?.uid === vm.uid);
   if (other !== undefined) return `job ${other.name} is restoring it: wait for that, or cancel it`;
   const home = state.host(vm.assignment?.hostId);

@@ -10,6 +10,7 @@ import { canRead, isPending } from '../../model/snapshot.ts';
 import { isRenaming, type Vm } from '../../model/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
+import { changingPool } from '../volume/volume-of.ts';
 import { dataHostId } from './due.ts';
 import { hasRested, RETRY_BACKOFF } from './retries.ts';
 
@@ -40,6 +41,7 @@ export function dueRenewal(state: ClusterState, job: BackupJob, nowMs: number): 
   if (isReachable ? job.state === 'running' : dataHostId(vm) === job.hostId) return undefined;
   if (isRenaming(vm) || isLeaving(vm) || isArriving(vm) || (streamOf(vm) ?? vm.volumeTransfer) !== undefined)
     return undefined;
+  if (changingPool(state, vm) !== undefined) return undefined;
   const snapshot = state.table('snapshot').get(job.snapshot);
   const delayMs = backoffDelay(job.retries?.snapshots ?? 0, RETRY_BACKOFF);
   return snapshot?.failure !== undefined && Math.abs(nowMs - snapshot.atMs) < delayMs ? undefined : vm;

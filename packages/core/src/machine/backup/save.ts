@@ -14,6 +14,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { disksBeyondVolumes } from '../vm/disk-count.ts';
 import { unknownVm } from '../vm/vm.ts';
+import { withPresentPools } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import { dataHostId, hasOnlyUnsavedData, isDue, isNewlyOverdue, OVERDUE_HOURS } from './due.ts';
 import { activeJobs, addJob, queueRefusal } from './queue.ts';
@@ -44,7 +45,8 @@ export function capture(
   asked: Pick<BackupJob, 'target'> & { readonly index?: number },
   quiesce: true | undefined,
 ): Captured | Verdict {
-  const { name, uid, spec, stateVersion, identity } = vm;
+  const { name, uid, stateVersion, identity } = vm;
+  const spec = inForce(tx.state, 8) ? withPresentPools(vm) : vm.spec;
   const reason = emptyReason(vm);
   if (reason !== undefined) return no(ERROR_CODES.refused, `VM ${name} ${reason}`, { name });
   const twin = activeJobs(tx.state).find((job) => job.saved?.uid === uid && job.target === asked.target);

@@ -11,6 +11,7 @@ import { replicaPlan } from '../snapshot/replicas.ts';
 import { type Loads, withoutVm } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
+import { changingPool } from '../volume/volume-of.ts';
 import { liveObstacle } from './obstacles.ts';
 
 /** Why a VM must not be moved for this cause, as text to follow its name; undefined when it may. */
@@ -32,6 +33,8 @@ export function staysPut(
   if (vm.volumeTransfer !== undefined) {
     return { reason: 'HasData', message: 'has data that is being transferred, and can move when that is done' };
   }
+  if (changingPool(state, vm) !== undefined)
+    return { reason: 'HasData', message: 'has a volume that moves to another pool, and can move when that is done' };
   if (vm.dataPlaces === undefined && vm.spec.source.kind === 'flake' && !isDisposable(vm)) {
     return {
       reason: 'HasData',

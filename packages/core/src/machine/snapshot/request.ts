@@ -19,7 +19,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { unknownVm } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
-import { unknownVolume, volumeOf } from '../volume/volume-of.ts';
+import { changingPool, unknownVolume, volumeOf } from '../volume/volume-of.ts';
 import type { SnapshotCommand } from './commands.ts';
 import { snapshotsOf } from './find.ts';
 
@@ -98,16 +98,23 @@ function noVolumesText(vm: Vm | undefined): string {
     : 'it has no volumes that n3x manages';
 }
 
+function busyProblem(vm: Vm): string | undefined {
+  if (vm.volumeTransfer !== undefined) return 'its data is being transferred: try again when that is done';
+  if (vm.deleting) return 'the VM is being deleted';
+  const isMoving = isLeaving(vm) || streamOf(vm) !== undefined || isArriving(vm);
+  return isMoving ? 'the VM is changing hosts: try again when it has arrived' : undefined;
+}
+
 /** Why no snapshot can be taken now; undefined when it can. */
 export function snapshotProblem(state: ClusterState, subject: SnapshotSubject): string | undefined {
   const { vm } = subject;
   const volumes = volumesIn(subject);
   if (vm?.foundVolumes !== undefined) return volumesDifferProblem(vm);
   if (volumes.length === 0) return noVolumesText(vm);
-  if (vm?.volumeTransfer !== undefined) return 'its data is being transferred: try again when that is done';
-  if (vm?.deleting === true) return 'the VM is being deleted';
-  if (vm !== undefined && (isLeaving(vm) || streamOf(vm) !== undefined || isArriving(vm)))
-    return 'the VM is changing hosts: try again when it has arrived';
+  const busy = vm && busyProblem(vm);
+  if (busy !== undefined) return busy;
+  const moving = changingPool(state, vm ?? { volumes: [...volumes] });
+  if (moving !== undefined) return `volume ${moving.name} moves to another pool: try again when that is done`;
   const runs = vm !== undefined && vm.assignment !== null && !isStopped(state, vm);
   // Its host would look for the guest under the new name, and take the volumes for idle.
   if (runs && isRenaming(vm)) return 'the VM restarts under its new name: try again when it runs';

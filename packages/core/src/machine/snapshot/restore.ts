@@ -8,7 +8,7 @@ import type { Host } from '../../model/host.ts';
 import { isPending, type Snapshot, type SnapshotPart } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
-import { lineOf, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
+import { lineOf, type StoredVolume, type VmVolume, volumeUid, withoutPoolMove } from '../../model/volume.ts';
 import { inForce } from '../in-force.ts';
 import { withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
@@ -60,7 +60,7 @@ export function replacements(
     if (part === undefined) return [];
     const { former: _f, usedBytes: _u, problem: _p, growing: _g, missing: _m, mirror: _r, ...kept } = old;
     const next: VmVolume = {
-      ...kept,
+      ...withoutPoolMove(kept),
       uid: volumeUid(index, position),
       line: part.line,
       writer: 0,

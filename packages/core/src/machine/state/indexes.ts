@@ -230,6 +230,7 @@ export class VmIndexes implements Loads {
     if (!created || place === undefined) return;
     this.snapshots.countVolume(volume, by);
     this.#store(place.hostId, pool, by * sizeMib);
+    if (volume.poolMove !== undefined) this.#store(place.hostId, volume.poolMove.pool, by * sizeMib);
     if (volume.mirror?.peer !== undefined) this.#store(volume.mirror.peer.hostId, pool, by * sizeMib);
     if (former === undefined) return;
     this.#store(former.hostId, pool, by * sizeMib);

@@ -44,6 +44,7 @@ export class SnapshotIndexes {
   readonly #volumeOfLine = new Counted<string>();
   readonly #users = new Counted<string>();
   readonly #restoring = new Counted<number>();
+  readonly #changingPool = new Counted<number>();
   /** MiB of data in the snapshots that stay with their volumes: by line, by host and line, and by host and pool. */
   readonly #lineMib = new Sums();
   readonly #heldMib = new Sums();
@@ -72,6 +73,11 @@ export class SnapshotIndexes {
   /** Uids of the volumes on a host that still have an `origin`. */
   restoringOn(hostId: number): string[] {
     return this.#restoring.of(hostId).sort();
+  }
+
+  /** Uids of the volumes on a host that have a `poolMove`. */
+  changingPoolOn(hostId: number): string[] {
+    return this.#changingPool.of(hostId).sort();
   }
 
   /** MiB of data in the manual and scheduled snapshots that a pool holds or fetches, as if none shared any blocks. */
@@ -103,8 +109,9 @@ export class SnapshotIndexes {
 
   /** Adds or removes a volume that has data. */
   countVolume(volume: VmVolume | StoredVolume, by: 1 | -1): void {
-    if ('deleting' in volume && volume.deleting === true) return;
     const { uid, origin, place } = volume;
+    if (volume.poolMove !== undefined && place !== undefined) this.#changingPool.count(place.hostId, uid, by);
+    if ('deleting' in volume && volume.deleting === true) return;
     this.#volumeOfLine.count(lineOf(volume), uid, by);
     if (origin !== undefined && place !== undefined) this.#restoring.count(place.hostId, uid, by);
     if (origin?.type === 'snapshot') this.#users.count(origin.snapshot, uid, by);

@@ -186,7 +186,8 @@ function draftClone(
   // A volume may have grown beyond its spec.
   const volumes = source.spec.source.volumes.flatMap((one) => {
     const found = data.volumes.find((volume) => volume.name === one.name);
-    return found ? { ...one, sizeMib: found.sizeMib, ...(found.pool !== DEFAULT_POOL && { pool: found.pool }) } : [];
+    const hasPool = found?.pool !== DEFAULT_POOL || one.pool !== undefined;
+    return found ? { ...one, sizeMib: found.sizeMib, ...(hasPool && { pool: found.pool }) } : [];
   });
   const placement = { ...source.spec.placement, ...(source.spec.placement.host && asked && { host: asked.name }) };
   const { spec, leftOut } = clonedSpec(

@@ -68,8 +68,12 @@ function bootProblem({ name, spec: before }: Existing, spec: VmSpec): string | u
 /** An update neither adds nor removes a volume, and leaves each in its pool. */
 function volumeListProblem(state: ClusterState, vm: Existing, spec: VmSpec, isRollback: boolean): string | undefined {
   const { name, spec: before } = vm;
+  // A spec may catch up with a volume that has moved, and an earlier spec may still have its earlier pool.
+  const isThere = ({ name: own, pool = DEFAULT_POOL }: Volume) =>
+    vm.volumes?.some((one) => one.name === own && (isRollback || one.pool === pool));
+  const settled = inForce(state, 8) ? volumeSpecs(spec).flatMap((one) => (isThere(one) ? one.name : [])) : [];
   const disks = (of: VmSpec) =>
-    volumeSpecs(of).map((volume) => `${volume.name} ${volume.pool ?? ''} ${volume.from ?? ''}`);
+    volumeSpecs(of).map((one) => `${one.name} ${settled.includes(one.name) ? '' : (one.pool ?? '')} ${one.from ?? ''}`);
   if (same(disks(before), disks(spec))) return undefined;
   const named = isRollback || state.vm(name) === undefined ? undefined : listChangeProblem(vm, volumeSpecs(spec));
   return (
@@ -83,20 +87,20 @@ function listChangeProblem({ name, spec, volumes = [] }: Existing, next: readonl
   const added = next.find((one) => !volumeSpecs(spec).some((old) => old.name === one.name));
   if (added !== undefined)
     return `an update does not add volume ${added.name} to ${name}: run ${commandsText(addingCommand(name, added))}`;
-  for (const { name: own, uid, pool } of volumes) {
+  for (const { name: own, uid, pool, created } of volumes) {
     const asked = next.find((one) => one.name === own);
     if (asked === undefined) {
       const lines = whileStoppedText(name, `volume detach ${uid}`);
       return `an update does not remove volume ${own} from ${name}: run ${lines}. The volume keeps its data`;
     }
     const wanted = asked.pool ?? DEFAULT_POOL;
-    if (wanted === pool || asked.from !== undefined) continue;
+    const named = volumeSpecs(spec).find((one) => one.name === own)?.pool ?? DEFAULT_POOL;
+    if (wanted === pool || wanted === named || asked.from !== undefined) continue;
     const lines = commandsText(
-      `vm stop ${name} --wait`,
-      `vm export ${name} FILE`,
-      `vm import FILE --as NEW --pool ${wanted}`,
+      ...(created ? [] : [`vm start ${name} --wait`]),
+      `volume move ${uid} --pool ${wanted} --wait`,
     );
-    return `volume ${own} of ${name} stays in the pool ${pool}: for a copy of the VM with all its disks in ${wanted}, run ${lines}`;
+    return `an update does not move volume ${own} of ${name} out of the pool ${pool}: run ${lines}`;
   }
   return undefined;
 }

@@ -35,7 +35,7 @@ t.test('what its volumes cannot do in place', (t) => {
     refused('run `n3xctl volume create db name=more,size=8M,pool=fast`'),
   );
   t.match(cluster.update('db', { ...disks(), failover: 'stay' }), refused('`n3xctl volume detach v2-0`'));
-  t.match(cluster.update('db', disks({ name: 'data', sizeMib: 64, pool: 'fast' })), refused('--as NEW --pool fast`'));
+  t.match(cluster.update('db', disks({ name: 'data', sizeMib: 64, pool: 'fast' })), refused('--pool fast --wait`'));
   t.match(
     cluster.update('db', disks({ name: 'data', sizeMib: 128 })),
     refused('volume data of db has 64M: grow it first, `n3xctl vm start db --wait` and `n3xctl volume grow v2-0 128M`'),

@@ -111,7 +111,7 @@ export const VOLUME_COMMANDS = [
   z.strictObject({ type: z.literal('volumeDetach'), uid: volumeUidSchema, ifModifiedIndex: z.int().optional() }),
   /** A user moves a volume without a VM to another host. */
   z.strictObject({ type: z.literal('volumeMove'), uid: volumeUidSchema, host: nameSchema }),
-  /** A user cancels that move. Changes nothing when the volume is no longer moving. */
+  /** A user cancels a move to another host or pool. Changes nothing when the volume is no longer moving. */
   z.strictObject({ type: z.literal('volumeMoveCancel'), uid: volumeUidSchema }),
   /** The target of a volume's move reports its progress. */
   z.strictObject({
@@ -133,6 +133,26 @@ export const VOLUME_COMMANDS = [
     /** The epoch stamped next to the copy. */
     epoch: z.int().min(0),
     failure: z.string().max(256).optional(),
+  }),
+  /** A user moves a volume to another pool of its host. Its VM may be running. */
+  z.strictObject({ type: z.literal('volumePoolMove'), uid: volumeUidSchema, pool: nameSchema }),
+  /** The host reports on the copy for such a move. `whole` asks for leave to switch. `unswitched`: the copy is gone, unused. */
+  z.strictObject({
+    type: z.literal('volumePoolCopy'),
+    hostId,
+    uid: volumeUidSchema,
+    index: z.int(),
+    news: z.enum(['progress', 'whole', 'failed', 'unswitched']),
+    copiedBytes: z.int().min(0).optional(),
+    failure: problem,
+  }),
+  /** The host has the volume in another pool, since the move that began at `index`. */
+  z.strictObject({
+    type: z.literal('volumePoolMoved'),
+    hostId,
+    uid: volumeUidSchema,
+    index: z.int().min(1),
+    pool: nameSchema,
   }),
   /** A user turns existing images and shares of a VM into volumes. The result has the transfer's index in `transfer`. */
   z.strictObject({

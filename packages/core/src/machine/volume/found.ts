@@ -6,7 +6,15 @@ import type { Host } from '../../model/host.ts';
 import { moveOf } from '../../model/move.ts';
 import { bootOf, type Vm, VOLUMES_MAX, type Volume, vmVolumes, withoutProcess } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
-import { DEFAULT_POOL, lineOf, madeAt, renamed, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import {
+  DEFAULT_POOL,
+  lineOf,
+  madeAt,
+  renamed,
+  type StoredVolume,
+  type VmVolume,
+  withoutPoolMove,
+} from '../../model/volume.ts';
 import { aboutVm } from '../about.ts';
 import { isLost } from '../backup/in-place.ts';
 import { endJob } from '../backup/progress.ts';
@@ -103,7 +111,7 @@ function takeProblem(state: ClusterState, vm: Vm, { uid }: GuestVolume, host: Ho
 /** A known volume, with its data on `host`. As after a move, its old image stays until the VM has run with the new one. */
 function placedOn({ index, state }: Transaction, volume: VmVolume, host: Host): VmVolume {
   if (volume.place?.hostId === host.id) return volume;
-  const { former: _f, missing: _m, usedBytes: _u, ...rest } = volume;
+  const { former: _f, missing: _m, usedBytes: _u, ...rest } = withoutPoolMove(volume);
   const former = volume.created && !isLost(state, volume) ? volume.place : undefined;
   const place = { hostId: host.id, host: host.name, since: index };
   return { ...rest, created: true, writer: 0, place, ...(former && { former }) };

@@ -18,6 +18,12 @@ function checkOne(volume: VmVolume | StoredVolume, owner: string, index: number,
     if (!created || place === undefined || volume.deleting === true) wrong('is moving but has no data to move');
     if (volume.moving.targetId === place?.hostId) wrong('is moving to its own host');
   }
+  if (volume.poolMove !== undefined) {
+    if (!created || (volume.origin ?? volume.mirror) !== undefined)
+      wrong('moves to another pool without a plain image');
+    if (volume.poolMove.pool === volume.pool) wrong('is moving to its own pool');
+    if ('moving' in volume && volume.moving !== undefined) wrong('moves to another host and to another pool');
+  }
   if (!created && writer > 0) wrong('was never created but has a writer');
   if (writer > index || madeAt(uid) > index || (place?.since ?? 0) > index) wrong('refers to a future index');
 }
@@ -83,10 +89,12 @@ export function checkVolumes(state: ClusterState, found: string[]): void {
   };
   const stored = new Map<string, number>();
   const note = (
-    { created, place, former, mirror, pool, sizeMib }: VmVolume | StoredVolume,
+    { created, place, former, mirror, pool, sizeMib, poolMove }: VmVolume | StoredVolume,
     others: (number | undefined)[],
   ): void => {
     if (!created || place === undefined) return;
+    const target = poolMove && `${place.hostId}/${poolMove.pool}`;
+    if (target !== undefined) stored.set(target, (stored.get(target) ?? 0) + sizeMib);
     const coming = others.filter((hostId) => hostId !== place.hostId);
     for (const hostId of [place.hostId, former?.hostId, mirror?.peer?.hostId, ...coming]) {
       if (hostId === undefined) continue;

@@ -6,6 +6,7 @@ import { VOLUME_COMMANDS } from './commands.ts';
 import { applyVmChangesLost, applyVmResolveVolumes } from './found.ts';
 import { checkVolumes } from './invariants.ts';
 import { applyVolumeMove, applyVolumeMoveCancel, applyVolumeMoveCopied, applyVolumeMoveCopying } from './move.ts';
+import { applyVolumePoolCopy, applyVolumePoolMove, applyVolumePoolMoved } from './pool-move.ts';
 import { applyVolumeGrow, applyVolumeGrown, applyVolumeRestored, applyVolumeSet } from './settings.ts';
 import { applyVolumeCreateDetached } from './standalone.ts';
 import { applyVmAdoptVolumes, applyVmVolumesTransferred } from './transfer.ts';
@@ -38,6 +39,9 @@ export const VOLUME = kind({
     volumeMoveCancel: { since: 2, needs: 'operate', apply: applyVolumeMoveCancel },
     volumeMoveCopying: { since: 2, needs: 'host', apply: applyVolumeMoveCopying },
     volumeMoveCopied: { since: 2, needs: 'host', apply: applyVolumeMoveCopied },
+    volumePoolMove: { since: 8, needs: 'operate', apply: applyVolumePoolMove },
+    volumePoolCopy: { since: 8, needs: 'host', apply: applyVolumePoolCopy },
+    volumePoolMoved: { since: 8, needs: 'host', apply: applyVolumePoolMoved },
     vmAdoptVolumes: { since: 8, needs: 'write', apply: applyVmAdoptVolumes },
     vmVolumesTransferred: { since: 8, needs: 'host', apply: applyVmVolumesTransferred },
     volumeGrow: { since: 5, needs: 'write', apply: applyVolumeGrow },

@@ -12,6 +12,7 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { VolumeCommand } from './commands.ts';
+import { cancelPoolMove } from './pool-move.ts';
 import { roomProblem, snapshotCopiesMib } from './room.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
@@ -46,6 +47,7 @@ function movable(state: ClusterState, uid: string): { volume: StoredVolume; sour
   const source = state.host(volume.place?.hostId);
   if (!volume.created || volume.place === undefined) return refuse('it was never made: there is nothing in it');
   if (volume.origin !== undefined) return refuse('it is being restored: try again when that is done');
+  if (volume.poolMove !== undefined) return refuse('it moves to another pool: try again when that is done');
   if (source === undefined) return refuse(`it was on ${volume.place.host}, which is no member any more`);
   return { volume, source };
 }
@@ -75,7 +77,7 @@ export function applyVolumeMove(tx: Transaction, command: VolumeCommand<'volumeM
   }
   const problem = targetProblem(tx.state, target, volume);
   if (problem !== undefined) return refuse(`${target.name} ${problem}`);
-  const { moveFailure: _, ...rest } = volume;
+  const { moveFailure: _, poolMoveFailure: _p, ...rest } = volume;
   tx.put({ ...rest, moving: { index: tx.index, targetId: target.id, sinceMs: tx.atMs } });
   tx.event(about(uid), 'Moving', `${volume.name} is copied from ${source.name} to ${target.name}`);
   return done({ hostId: target.id });
@@ -90,10 +92,10 @@ function giveUp(tx: Transaction, volume: StoredVolume, { targetId }: VolumeMove,
 
 /** `volumeMoveCancel`. */
 export function applyVolumeMoveCancel(tx: Transaction, command: VolumeCommand<'volumeMoveCancel'>): Verdict {
+  const found = volumeOf(tx.state, command.uid);
+  if (found === undefined) return unknownVolume(command.uid);
+  if (found.volume.poolMove !== undefined) return cancelPoolMove(tx, found, found.volume.poolMove);
   const volume = tx.state.table('volume').get(command.uid);
-  if (volume === undefined && volumeOf(tx.state, command.uid) === undefined) {
-    return notFound('volume', command.uid, '`n3xctl volume list` shows those that do');
-  }
   if (volume?.moving === undefined) return unchanged();
   const { moving: _, ...rest } = volume;
   tx.put(rest);

@@ -109,6 +109,7 @@ export function promisedMib(
   let used = 0;
   for (const volume of [...ofVms, ...stored]) {
     // The driver keeps the room of a mirror, or Ceph has it.
+    if (volume.poolMove?.pool === pool) size += volume.sizeMib;
     if (volume.pool !== pool || volume.mirror !== undefined || isFilled(volume)) continue;
     size += volume.sizeMib;
     if (volume.place?.hostId === host.id) used += Math.min(volume.sizeMib, (volume.usedBytes ?? 0) / MIB);

@@ -80,7 +80,7 @@ function growProblem(state: ClusterState, { volume, vm }: OwnedVolume, sizeMib: 
   if (mirrored !== undefined) return mirrored;
   if (!volume.created) return 'it does not exist yet: its host creates it before the VM first starts';
   if (vm?.deleting === true || ('deleting' in volume && volume.deleting === true)) return 'it is being deleted';
-  if (vm?.moving !== undefined || ('moving' in volume && volume.moving !== undefined)) {
+  if ((vm?.moving ?? volume.poolMove) !== undefined || ('moving' in volume && volume.moving !== undefined)) {
     return 'it is moving: try again when it has arrived';
   }
   const hostId = volume.place?.hostId ?? 0;

@@ -22,6 +22,7 @@ import { withHome } from '../vm/data-places.ts';
 import { unknownVm } from '../vm/vm.ts';
 import type { VolumeCommand } from './commands.ts';
 import { declaredProblem, draftDeclared, leastShareMib, type SizedPlace } from './declared.ts';
+import { changingPool } from './volume-of.ts';
 import { letGo, withVolumes } from './volumes.ts';
 
 /** The host of a VM whose data can be transferred now, or why there is none. */
@@ -32,6 +33,7 @@ function idleHost(state: ClusterState, vm: Vm): Host | string {
   if (!host.reachable) return `its host ${host.name} is unreachable: bring that back first`;
   if (vm.moving !== undefined || isArriving(vm) || isRenaming(vm)) return 'it is being moved or renamed: wait for that';
   if (vm.volumeTransfer !== undefined) return 'its data is being transferred in the other direction: wait for that';
+  if (changingPool(state, vm) !== undefined) return 'a volume moves to another pool: wait for that';
   if (vmVolumes(vm).some(({ origin }) => origin !== undefined)) return 'it is being restored: wait for that';
   const job = activeJobs(state).find(({ saved, replaces }) => (saved ?? replaces)?.uid === vm.uid);
   if (job !== undefined) return `the ${job.type} ${job.name} uses its volumes: wait for that`;

@@ -14,6 +14,11 @@ export function volumeOf(
   return volume === undefined ? undefined : { volume, vm };
 }
 
+/** The volume of a VM that is on its way to another pool. A host that has left the cluster moves nothing. */
+export function changingPool(state: ClusterState, { volumes }: Pick<Vm, 'volumes'>): VmVolume | undefined {
+  return volumes?.find(({ poolMove, place }) => poolMove !== undefined && state.host(place?.hostId) !== undefined);
+}
+
 /** The name of a volume's VM, or of its last VM. */
 export function ownerOf({ volume, vm }: NonNullable<ReturnType<typeof volumeOf>>): string {
   return vm?.name ?? ('formerVm' in volume ? volume.formerVm : '');

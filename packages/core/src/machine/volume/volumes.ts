@@ -8,7 +8,15 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
 import { canTakeOver } from '../../model/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { type Vm, type VmSpec, type VmStatus, VOLUMES_MAX, type Volume, vmVolumes } from '../../model/vm.ts';
+import {
+  mapVolumes,
+  type Vm,
+  type VmSpec,
+  type VmStatus,
+  VOLUMES_MAX,
+  type Volume,
+  vmVolumes,
+} from '../../model/vm.ts';
 import { mayLoseData } from '../../model/vm-data.ts';
 import {
   DEFAULT_POOL,
@@ -17,6 +25,7 @@ import {
   type StoredVolume,
   type VmVolume,
   volumeUid,
+  withoutPoolMove,
 } from '../../model/volume.ts';
 import { jobFilling } from '../backup/queue.ts';
 import { inForce } from '../in-force.ts';
@@ -31,6 +40,14 @@ import { unknownVolume, volumeOf } from './volume-of.ts';
 
 export function volumeSpecs(spec: VmSpec): readonly Volume[] {
   return spec.source.kind === 'inline' ? spec.source.volumes : [];
+}
+
+/** The spec of a VM with the pools that its volumes have moved to. */
+export function withPresentPools(vm: Vm): VmSpec {
+  return mapVolumes(vm.spec, (volume) => {
+    const { pool } = vmVolumes(vm).find(({ name }) => name === volume.name) ?? {};
+    return pool === undefined || pool === (volume.pool ?? DEFAULT_POOL) ? volume : { ...volume, pool };
+  });
 }
 
 /** The volumes that must be copied before another host can take the VM. Target 0 stands for any other host. */
@@ -62,7 +79,7 @@ export function freshVolume({ name, sizeMib, fsType, pool, keep }: Volume, uid: 
 
 /** An empty volume with the name, size and settings of another one. It has no history, and has not been created yet. */
 export function emptied(volume: VmVolume, uid: string): VmVolume {
-  const { place: _p, former: _f, usedBytes: _u, madeAs: _m, madeFrom: _s, ...fields } = volume;
+  const { place: _p, former: _f, usedBytes: _u, madeAs: _m, madeFrom: _s, ...fields } = withoutPoolMove(volume);
   const { line: _l, origin: _o, growing: _g, problem: _t, mirror: _r, missing: _x, ...rest } = fields;
   return { ...rest, uid, created: false, writer: 0 };
 }

@@ -9,7 +9,7 @@ import { DISK_BUSES, ROOT_VOLUME } from '@n3x/core/model/boot-limits';
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import { smallDiskNotes } from '@n3x/core/model/root-disk';
 import { bootOf } from '@n3x/core/model/vm';
-import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import { DEFAULT_POOL, type VmVolume } from '@n3x/core/model/volume';
 import { call, LOCAL } from '../../api/client.ts';
 import { hostField, NAME, optionsOf } from '../common-fields.ts';
 import { type Field, type Form, lineOf, type Step, step } from '../form.ts';
@@ -189,6 +189,21 @@ export const growVolume = ({ uid, name, sizeMib }: { uid: string; name: string; 
     })),
   ],
 });
+
+/** `volume move --pool`. */
+export async function moveDisk({ uid, name, pool: own, place }: VmVolume): Promise<Form> {
+  const { items } = await call('listPools', { query: LOCAL });
+  const pools = items.filter((one) => one.host === place?.host && one.name !== own).map((one) => one.name);
+  if (pools.length === 0) throw new UsageError(`the host of ${name} has no other pool: add one to its configuration`);
+  return {
+    title: `Move the disk ${name} out of the pool ${own}`,
+    submit: 'Move',
+    fields: () => [{ name: 'pool', label: 'New pool', options: optionsOf(pools), initial: pools[0] }],
+    steps: ({ pool = 'POOL' }) => [
+      step(lineOf('volume move', [uid], { pool }), 'moveVolume', () => ({ params: { ref: uid }, body: { pool } })),
+    ],
+  };
+}
 
 /** `volume replace-peer`. */
 export const replacePeer = ({ uid, name, host }: VolumeView): Form => ({

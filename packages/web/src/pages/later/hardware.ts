@@ -110,11 +110,14 @@ function disks(vm: VmView, { volumes, boot, ...source }: InlineSource): View {
         mountPoint ? `${fsType} at ${mountPoint}` : !boot && 'not mounted',
         bus,
         `pool ${pool}${place ? ` on ${place.host}` : ''}`,
+        disk.poolMove && `moves to the pool ${disk.poolMove.pool}`,
+        disk.poolMoveFailure && `its last move failed: ${disk.poolMoveFailure.message}`,
         keep && 'outlives the VM',
       ),
       [
         updateButton(vm, 'Edit', about, (forms) => forms.editDisk(vm, name)),
         formButton({ label: 'Grow', about, needs: 'volume.grow', target, form: (forms) => forms.growVolume(disk) }),
+        formButton({ label: 'Move', about, needs: 'volume.move', target, form: (forms) => forms.moveDisk(disk) }),
         isOwn &&
           formButton({
             label: 'Detach',

@@ -17,6 +17,7 @@ const POOL_SLOTS = new WeakMap<PooledImage['driver'], PoolSlots>();
 /** Smallest range that is worth starting a program to free it. */
 const HOLE_BYTES = 1_048_576;
 const HOLE_TIMEOUT_MS = 600_000;
+const DROP_TIMEOUT_MS = 60_000;
 /** Direct writes need memory, offsets and lengths that are multiples of this (open(2), O_DIRECT). */
 const PAGE_BYTES = 4_096;
 /** Smallest write that goes past the page cache. For smaller ones, waiting for the disk takes too long. */
@@ -28,6 +29,16 @@ export function pagedBuffer(length: number, at: number): Buffer {
   // V8 takes whole pages from the kernel for a buffer that can be resized.
   const pages = new ArrayBuffer(PAGE_BYTES + length, { maxByteLength: PAGE_BYTES + length });
   return Buffer.from(pages, PAGE_BYTES - at, length);
+}
+
+/**
+ * Empties the page cache of a block device. If an earlier read has overlapped with a direct write of the guest, the cache
+ * may still have the old data.
+ */
+export async function dropCached(path: string): Promise<void> {
+  const argv = ['dd', `if=${path}`, 'iflag=nocache', 'count=0', 'status=none'] as const;
+  const { code, stderr } = await exec(argv, { env: toolEnvironment(), timeoutMs: DROP_TIMEOUT_MS });
+  if (code !== 0) throw new Error(`its host cannot empty the page cache of ${path}: ${stderr.trim()}`);
 }
 
 /** An open image. */

@@ -7,7 +7,7 @@ import type { TreeEntry } from '../../../base/tree.ts';
 
 /** The files that n3x makes in these directories. A new file needs a line here. */
 const FILES = [
-  /^(?:n3x-host|copy|device|fill|image|layer|mirror|receipt|snapshot|stamp|view)\.json$/,
+  /^(?:n3x-host|copy|device|fill|image|layer|mirror|receipt|snapshot|stamp|switch|view)\.json$/,
   /^(?:volume\.img|data-map\.json\.gz|shut-out|former-size|write-through|(?:\..+)?\.snapshot\.img)$/,
 ];
 

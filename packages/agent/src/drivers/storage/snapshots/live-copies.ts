@@ -92,6 +92,21 @@ export class LiveCopies {
     return this.#turns.run(guest.name, () => work());
   }
 
+  /** The same for `work` that starts jobs. They are removed afterwards. */
+  async withJobs(guest: RunningGuest, work: () => Promise<void>): Promise<void> {
+    const startTicks = (await readProcess(guest.pid))?.startTicks;
+    await this.#turns.run(guest.name, async () => {
+      if (!(await isAlive(guest.pid, startTicks))) throw stoppedDuringCopy(guest.name);
+      try {
+        await guest.note('copying', true);
+        await removeMirrors(guest);
+        await work();
+      } finally {
+        await this.#tidy(guest, startTicks, []);
+      }
+    });
+  }
+
   /** Removes the jobs that an earlier n3xd has left in a guest. It tries for as long as the guest lives. */
   async recover(guest: RunningGuest): Promise<void> {
     await this.#keepRemoving(guest, (await readProcess(guest.pid))?.startTicks);

@@ -24,6 +24,8 @@ export interface SnapshotDriverOptions extends TakeContext {
   readonly journal: JournalPort;
   /** Copies a snapshot from another host into `snapshots`. It must end soon after the signal. */
   readonly fetch: (action: Extract<SnapshotAction, { type: 'fetch' }>, signal: AbortSignal) => Promise<void>;
+  /** Whoever else starts jobs in guests must use the same. Default: its own. */
+  readonly copies?: LiveCopies;
   /** Finds the guests in which an earlier n3xd has begun to copy volumes. */
   readonly copying?: () => Promise<readonly RunningGuest[]>;
   readonly onDone: (token: number, outcome: VolumeOutcome) => void;
@@ -54,7 +56,7 @@ export class SnapshotDriver implements SnapshotPort {
 
   constructor(options: SnapshotDriverOptions) {
     this.#options = options;
-    this.#copies = new LiveCopies(options.journal);
+    this.#copies = options.copies ?? new LiveCopies(options.journal);
     options.snapshots.onProgress = () => void this.observe();
   }
 

@@ -1,10 +1,11 @@
 /** Looks through the pools of a host, each on its own. A pool that fails is reported, and never counts as empty. */
 
+import { dirname } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import type { FailedPool, FoundVolumes, ObservedCopy, ObservedVolume } from '@n3x/core/ports/volumes';
 import { access, constants, shortCallsEnded } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import { unlessMissing } from '../../../base/files.ts';
+import { exists, unlessMissing } from '../../../base/files.ts';
 import { readMark } from '../../../base/mark.ts';
 import { observedCopy, readCopy } from '../copy/copy-store.ts';
 import type { Pool } from '../pools/pool.ts';
@@ -86,6 +87,10 @@ async function readPlace(surveyor: Surveyor, pool: string, place: Place, found: 
     } else {
       const copy = await readCopy(path);
       if (copy?.uid === uid) found.copies.push({ ...observedCopy(pool, copy), ...by });
+      // A switch to it may have renamed it since the listing. To miss both names would deny that switch.
+      const renamed = copy === undefined ? await surveyor.places.own(dirname(path), uid, 'volume') : undefined;
+      if (renamed !== undefined && !(await exists(path)) && !found.volumes.some((one) => one.uid === uid))
+        await readPlace(surveyor, pool, { uid, kind: 'volume', path: renamed }, found);
     }
   } catch (error) {
     surveyor.onError(uid, error);

@@ -212,6 +212,7 @@ export class VolumeStore {
           usedBytes,
           sizeMib,
           fsType: stamp.fsType,
+          ...(stamp.move && { move: stamp.move }),
           ...(stamp.released && { released: stamp.released }),
           ...(isCrowded && { isNearlyFull: true }),
         };
@@ -230,6 +231,12 @@ export class VolumeStore {
   /** The directories in a pool. None if it has failed, which {@link list} reports. */
   #placesIn({ name, path }: Pool): Promise<Place[]> {
     return this.reads.run(name, () => this.#places.all(path)).catch(() => []);
+  }
+
+  /** The directories of all volumes and copies in the pools that work, whoever made them. */
+  async imageDirectories(): Promise<string[]> {
+    const places = (await Promise.all(this.pools.map((pool) => this.#placesIn(pool)))).flat();
+    return places.flatMap(({ kind, path }) => (kind === 'volume' || kind === 'copy' ? path : []));
   }
 
   /** Everything that others left in the pools, complete or not, and the volumes that the cluster has forgotten. */
@@ -349,7 +356,7 @@ export class VolumeStore {
         if (isFull(error) || !(await this.#isHalfFilled(volume, source))) await this.erase(volume.pool, temporary);
         throw error;
       }
-      await this.#lend(temporary, volume.fsType);
+      await this.lend(temporary, volume.fsType);
       await rename(temporary, directory);
       await syncDirectory(pool);
       if (source !== undefined) await rm(join(directory, FILL_FILE), { force: true });
@@ -365,7 +372,7 @@ export class VolumeStore {
   }
 
   /** Lets runners write the image in a directory, but not replace it. Only root may write what the host mounts. */
-  async #lend(directory: string, fsType: HostVolume['fsType']): Promise<void> {
+  async lend(directory: string, fsType: HostVolume['fsType']): Promise<void> {
     if (fsType === 'share') return await chmod(directory, 0o700);
     await this.#options.own(join(directory, IMAGE_FILE));
     // The umask of n3xd must not lock them out.
@@ -450,7 +457,7 @@ export class VolumeStore {
         }
         const { uid, name, sizeMib, fsType, epoch } = copy;
         await writeStamp(copied, { format: 1, uid, name, sizeMib, fsType, epoch, move });
-        await this.#lend(copied, fsType);
+        await this.lend(copied, fsType);
         if (await exists(directory)) {
           await this.#removeRests(volume, ['removed']);
           await rename(directory, await this.directory(volume, 'removed'));

@@ -4,13 +4,13 @@
  */
 
 import type { HostVolume } from '@n3x/core/model/volume';
-import { exec, toolEnvironment } from '../../../base/exec.ts';
 import { isFull } from '../../../base/files.ts';
 import { Pace } from '../../../base/pace.ts';
 import { pause } from '../../../base/waiting.ts';
 import { areReady, detachMirrors, GRANULARITY, ownJobs, PREFIX } from '../../guests/disk-mirrors.ts';
 import type { Qmp } from '../../qmp/qmp.ts';
 import { CopyChannel } from '../../storage/copy/copy-channel.ts';
+import { dropCached } from '../../storage/copy/image-file.ts';
 import { decode, MAX_QUESTION_BYTES } from '../../storage/copy/range-frames.ts';
 import { sendRanges } from '../../storage/copy/range-sender.ts';
 import { DirectoryPool } from '../../storage/pools/directory-pool.ts';
@@ -26,16 +26,6 @@ const BRAKE_MS = 5_000;
 const STUCK_MS = 60_000;
 
 type Disk = HostVolume & Drive & { readonly id: string };
-
-/**
- * Empties the page cache of a block device. If an earlier read has overlapped with a direct write of the guest, the cache
- * may still have the old data.
- */
-async function dropCached(path: string): Promise<void> {
-  const argv = ['dd', `if=${path}`, 'iflag=nocache', 'count=0', 'status=none'] as const;
-  const { code, stderr } = await exec(argv, { env: toolEnvironment(), timeoutMs: STUCK_MS });
-  if (code !== 0) throw new Error(`its host cannot empty the page cache of ${path}: ${stderr.trim()}`);
-}
 
 /** The jobs of one move. `removeMirrors` removes them. */
 export class DiskSender {

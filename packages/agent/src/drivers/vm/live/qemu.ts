@@ -8,6 +8,7 @@ import { z } from 'zod';
 import { readProcess } from '../../../base/process-identity.ts';
 import { pause } from '../../../base/waiting.ts';
 import { isRunnerPath } from '../../../nix/store-exchange.ts';
+import { movedVolume, pathIn } from '../../guests/guest-disks.ts';
 import type { Result } from '../../qmp/commands.ts';
 import { LineSocket } from '../../qmp/line-socket.ts';
 import { socketOf } from '../../qmp/process-arguments.ts';
@@ -107,15 +108,15 @@ export async function cpuFeatures(qemu: Qmp): Promise<Record<string, number>> {
  * The volumes that a move copies, with their drives. Both hosts have the mirrored ones open. Rejects unless the guest can
  * write to exactly these volumes: no other disk would move.
  */
-export async function drivesToCopy<T extends Pick<AttachedVolume, 'name' | 'mirror'>>(
+export async function drivesToCopy<T extends Pick<AttachedVolume, 'name' | 'mirror'> & { readonly uid?: string }>(
   qemu: Qmp,
   volumes: readonly T[],
 ): Promise<(T & Drive)[]> {
   const found = (await qemu.execute('query-block')).flatMap(({ device, inserted }) => {
     if (inserted === undefined) return [];
-    // A drive with options, such as a size, has them all in its name.
-    const file = /^json:.*"filename": *"([^"]*)"/.exec(inserted.file)?.[1] ?? inserted.file;
-    const volume = volumes.find(({ name }) => file === `${name}.img`);
+    const file = pathIn(inserted.file);
+    const moved = movedVolume(file);
+    const volume = volumes.find(({ uid, name }) => file === `${name}.img` || (moved !== undefined && moved === uid));
     if (volume === undefined && !inserted.ro) throw new Error(`it writes to ${file}, which n3x does not manage`);
     return volume ? { ...volume, device, node: inserted['node-name'], bytes: inserted.image['virtual-size'] } : [];
   });

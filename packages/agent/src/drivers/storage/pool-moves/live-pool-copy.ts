@@ -1,0 +1,162 @@
+/** Fills the copy of a running guest's volume with a mirror job, and switches the guest to it. */
+import { join } from 'node:path';
+import { z } from 'zod';
+import { writeFileAtomically } from '../../../base/atomic-file.ts';
+import { open, rm } from '../../../base/disk.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { exists, readJsonFile } from '../../../base/files.ts';
+import { replaceLink } from '../../../base/guarded-files.ts';
+import { pause } from '../../../base/waiting.ts';
+import { areReady, followWrites, ownJobs, SUCCESSOR, startMirrors } from '../../guests/disk-mirrors.ts';
+import { switchDisk } from '../../guests/disk-switch.ts';
+import { announceSize, findDisk } from '../../guests/guest-disks.ts';
+import { withControl } from '../../guests/guest-pause.ts';
+import type { RunningGuest } from '../../guests/running-guests.ts';
+import { imageSupport, whyNoIoUring } from '../../host/io-support.ts';
+import { COPY_FILE } from '../copy/copy-store.ts';
+import { dropCached } from '../copy/image-file.ts';
+import { DirectoryPool } from '../pools/directory-pool.ts';
+import { IMAGE_FILE } from '../pools/pool-driver.ts';
+import { isOfMachine } from '../snapshots/view-choice.ts';
+import { processMark } from '../snapshots/volume-view.ts';
+import type { CopyOrder, PoolCopy } from './pool-copy.ts';
+
+/** In the directory of a copy, from just before its switch until that is settled. */
+const SWITCH_FILE = 'switch.json';
+/** Time in ms between two polls of the job: a part of its time so far, within these limits. */
+const POLL = { shortestMs: 10, longestMs: 1_000, part: 1 / 50 };
+/** The copy counts as in step with this many bytes left. The guest's pause includes them. */
+const BACKLOG_BYTES = 8 * 1_048_576;
+/** Time in ms without a new low of the backlog, after which a job that does not hold up the guest's writes fails. */
+const STUCK_MS = 60_000;
+
+const recordSchema = z.object({
+  vm: z.string(),
+  pid: z.int(),
+  /** From `processMark`. */
+  process: z.string(),
+  /** The link by which the VM's runner finds the image. */
+  link: z.string(),
+  node: z.string(),
+  copy: z.string(),
+  volume: z.string(),
+  resumes: z.boolean(),
+});
+type SwitchRecord = z.infer<typeof recordSchema>;
+
+async function tidy({ link, copy, volume }: SwitchRecord): Promise<void> {
+  if (!(await exists(volume))) return await rm(join(copy, SWITCH_FILE), { force: true });
+  await replaceLink(link, join(volume, IMAGE_FILE));
+  for (const file of [COPY_FILE, SWITCH_FILE]) await rm(join(volume, file), { force: true });
+}
+
+/**
+ * Finishes an interrupted switch to the image in a directory, which may get its new name by that. Until this has resolved, a guest
+ * may be on that image, so nothing may delete it.
+ */
+export async function settleSwitch(directory: string): Promise<void> {
+  const record = await readJsonFile(join(directory, SWITCH_FILE), recordSchema);
+  // A guest that has ended has never run on an image that still has the name of a copy.
+  if (record === undefined || (await processMark(record.pid)) !== record.process) return;
+  await withControl({ name: record.vm, pid: record.pid, hypervisor: 'qemu' }, async (control) => {
+    const resumes = record.resumes || (await control.runState()) === 'running';
+    await switchDisk(control, 'job-cancel', { ...record, resumes });
+  });
+  await tidy(record);
+}
+
+/** One such copy. Its caller removes the job in any case. */
+export class LivePoolCopy {
+  readonly #copy: PoolCopy;
+  readonly #guest: RunningGuest;
+  readonly #order: CopyOrder;
+  readonly #node: string;
+
+  constructor(copy: PoolCopy, guest: RunningGuest, order: CopyOrder) {
+    this.#copy = copy;
+    this.#guest = guest;
+    this.#order = order;
+    this.#node = `${SUCCESSOR}${order.move}`;
+  }
+
+  /** Resolves once the copy has all data, and follows the guest's writes. */
+  async fill(signal: AbortSignal): Promise<void> {
+    const guest = this.#guest;
+    const { source, target, image } = this.#copy;
+    // QEMU reads all of a device, and zeroes every hole. LVM and ZFS store those zeros.
+    const isPrefilled = ![source, target].every(({ driver }) => driver instanceof DirectoryPool);
+    const isDisk = !isOfMachine(source.stamp);
+    const shown = await withControl(guest, (control) => findDisk(control, guest, source.image));
+    if (isDisk && shown !== undefined && shown.bytes < source.bytes)
+      await announceSize(guest, source.image, source.bytes);
+    const support = await imageSupport(image);
+    const isDirect = isDisk && this.#order.guest?.isCached !== true && support.whyNoDirectIo === undefined;
+    const successor = {
+      node: this.#node,
+      isPrefilled,
+      isDevice: support.isDevice === true,
+      isDirect,
+      mayUseIoUring: isDirect && (support.whyNoIoUring ?? (await whyNoIoUring(undefined))) === undefined,
+      isCut: !isDisk,
+    };
+    // It is open from the start, so that a sync reports every write that the disk has lost.
+    await using file = await open(image, 'r');
+    const offer = async (_bytes: number, use: (path: string) => Promise<unknown>) => void (await use(image));
+    await startMirrors(guest, [{ name: source.stamp.name, image: source.image, offer, successor }]);
+    if (isPrefilled) {
+      if (!(source.driver instanceof DirectoryPool)) await dropCached(source.image);
+      await this.#copy.fill(signal, () => withControl(guest, async () => undefined));
+      await withControl(guest, followWrites);
+    }
+    await this.#catchUp(signal, isPrefilled);
+    await file.datasync();
+  }
+
+  /** Rejects if the job has failed, or the pool has lost its reserve. */
+  async inspect(): Promise<{ readonly isReady: boolean; readonly leftBytes: number }> {
+    const { isReady, jobs } = await withControl(this.#guest, async (control) => ({
+      isReady: await areReady(control, 1),
+      jobs: await ownJobs(control),
+    }));
+    const { offset = 0, len = 0 } = jobs[0] ?? {};
+    await this.#copy.check(len === 0 ? 0 : (this.#copy.source.bytes * offset) / len);
+    return { isReady, leftBytes: len - offset };
+  }
+
+  async #catchUp(signal: AbortSignal, mayFallBehind: boolean): Promise<void> {
+    const beganMs = performance.now();
+    let best = { leftBytes: Number.POSITIVE_INFINITY, atMs: beganMs };
+    for (;;) {
+      const restMs = Math.min(POLL.longestMs, (performance.now() - beganMs) * POLL.part);
+      await pause(Math.max(POLL.shortestMs, restMs), signal);
+      signal.throwIfAborted();
+      const { isReady, leftBytes } = await this.inspect();
+      if (isReady && leftBytes <= BACKLOG_BYTES) return;
+      if (leftBytes < best.leftBytes) best = { leftBytes, atMs: performance.now() };
+      if (mayFallBehind && performance.now() - best.atMs > STUCK_MS)
+        throw new DriverFailure('HostError', 'the copy does not catch up: try when the guest writes less', false);
+    }
+  }
+
+  /** Lets the guest go on with the stamped copy, and points `link` at that. After a rejection, call {@link settleSwitch}. */
+  async switch(link: string): Promise<void> {
+    const { name: vm, pid } = this.#guest;
+    const { target, destination: volume, image } = this.#copy;
+    const process = (await processMark(pid)) ?? '';
+    const names = { vm, pid, process, link, node: this.#node, copy: target.directory, volume };
+    // The pause would wait for the host's cache.
+    for (const path of [image, this.#copy.source.image]) {
+      await using file = await open(path, 'r');
+      await file.datasync();
+    }
+    const record = await withControl(this.#guest, async (control) => {
+      if (!(await areReady(control, 1))) throw new Error('its job is not ready');
+      const written = { ...names, resumes: (await control.runState()) === 'running' };
+      await writeFileAtomically(join(target.directory, SWITCH_FILE), `${JSON.stringify(written)}\n`, 0o644);
+      await switchDisk(control, 'job-complete', written);
+      return written;
+    });
+    await tidy(record);
+    if (await exists(target.directory)) throw new Error('QEMU did not finish its job');
+  }
+}

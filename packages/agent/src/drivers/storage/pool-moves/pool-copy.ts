@@ -1,0 +1,126 @@
+/** The copy of a volume in another pool of its host, from its creation to the rename that makes it the volume. */
+import { dirname, join } from 'node:path';
+import type { VolumeAction } from '@n3x/core/ports/volumes';
+import { syncDirectory } from '../../../base/atomic-file.ts';
+import { rename, rm } from '../../../base/disk.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { exists } from '../../../base/files.ts';
+import { pause } from '../../../base/waiting.ts';
+import { CHUNK_BYTES } from '../copy/copy-frames.ts';
+import { needRoom } from '../copy/copy-link.ts';
+import { COPY_FILE, type CopyImage } from '../copy/copy-store.ts';
+import { copyData } from '../images/image-data.ts';
+import { bytesToFill, IMAGE_FILE } from '../pools/pool-driver.ts';
+import { mountPointOf } from '../volumes/share-mounts.ts';
+import { writeStamp } from '../volumes/stamp.ts';
+import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
+
+const MIB = 1_048_576;
+/** Time in ms between two checks of the room, and two records of the progress. */
+const CHECK_MS = 1_000;
+
+/** The order for such a copy. */
+export type CopyOrder = Extract<VolumeAction, { type: 'copyToPool' }>;
+
+async function findSource(store: VolumeStore, { volume }: CopyOrder): Promise<FoundVolume> {
+  const source = await store.find(volume);
+  if (source !== undefined) return source;
+  throw new DriverFailure('VolumeMissing', `volume ${volume.name} is not in the pool ${volume.pool}`, true);
+}
+
+function reserveOf(store: VolumeStore, pool: string): number {
+  return (store.pools.find(({ name }) => name === pool)?.reserveMib ?? 0) * MIB;
+}
+
+/** One copy. Its caller discards it after a failure. */
+export class PoolCopy {
+  readonly source: FoundVolume;
+  readonly target: CopyImage;
+  /** The name that its directory gets. */
+  readonly destination: string;
+  readonly #store: VolumeStore;
+  readonly #order: CopyOrder;
+  #checkedMs = performance.now();
+
+  private constructor(store: VolumeStore, order: CopyOrder, source: FoundVolume, target: CopyImage, to: string) {
+    this.#store = store;
+    this.#order = order;
+    this.source = source;
+    this.target = target;
+    this.destination = to;
+  }
+
+  /** Creates an image of zeros that runners can write. The pool must have no copy of the volume. */
+  static async create(store: VolumeStore, order: CopyOrder): Promise<PoolCopy> {
+    const { volume, pool, move } = order;
+    const source = await findSource(store, order);
+    if (volume.fsType === 'share' && (await mountPointOf(source.image)) !== undefined)
+      throw new DriverFailure('Unsupported', `the share ${volume.name} is mounted: stop its VM first`, false);
+    const there = { uid: volume.uid, pool };
+    const destination = await store.directory(there);
+    const target = (await exists(destination)) ? undefined : await store.openCopy(there, move);
+    if (target === undefined)
+      throw new DriverFailure('VolumeUnstamped', `${destination} has another image of the volume: move it away`, true);
+    const { driver, directory } = target;
+    needRoom(`volume ${volume.name}`, pool, await bytesToFill(driver), source.usedBytes, reserveOf(store, pool));
+    // swtpm cuts its file down to what it uses.
+    const imageBytes = Math.max(source.bytes, source.stamp.sizeMib * MIB);
+    await target.claim({ ...source.stamp, imageBytes });
+    await driver.create(directory, imageBytes);
+    if ((await driver.size(directory))?.bytes !== imageBytes)
+      throw new DriverFailure('Unsupported', `pool ${pool} rounds the size of volume ${volume.name}`, false);
+    await store.openForRunner({ driver, directory, stamp: source.stamp });
+    await store.lend(directory, volume.fsType);
+    return new PoolCopy(store, order, source, target, destination);
+  }
+
+  get image(): string {
+    return join(this.target.directory, IMAGE_FILE);
+  }
+
+  /** Call this often. It records the progress, and rejects once the pool is down to its reserve, which other guests need. */
+  async check(doneBytes: number): Promise<void> {
+    if (performance.now() - this.#checkedMs < CHECK_MS) return;
+    const { pool } = this.#order;
+    if ((await bytesToFill(this.target.driver)) < reserveOf(this.#store, pool)) throw becameFull(pool);
+    const chunks = Math.floor(Math.min(doneBytes, this.source.bytes) / CHUNK_BYTES);
+    if (chunks > this.target.have) await this.target.sync(chunks);
+    this.#checkedMs = performance.now();
+  }
+
+  /** Copies the data of the source, without its holes. `watch` runs now and then, and may end the copy by a rejection. */
+  async fill(signal: AbortSignal, watch?: () => Promise<void>): Promise<void> {
+    const over = new AbortController();
+    const either = AbortSignal.any([signal, over.signal]);
+    let doneBytes = 0;
+    const watchAll = async (): Promise<void> => {
+      for (await pause(CHECK_MS, either); !either.aborted; await pause(CHECK_MS, either)) {
+        await this.check(doneBytes);
+        await watch?.();
+      }
+    };
+    const copying = copyData(this.source, this.target, this.source.bytes, either, (offset) => {
+      doneBytes = offset;
+    });
+    const results = await Promise.allSettled([watchAll(), copying].map((work) => work.finally(() => over.abort())));
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+  }
+
+  /** Gives the copy its stamp, which counts only under the name {@link destination}. */
+  async stamp(): Promise<void> {
+    const { stamp } = await findSource(this.#store, this.#order);
+    await writeStamp(this.target.directory, { ...stamp, move: this.#order.move });
+  }
+
+  /** Makes the stamped copy of a volume that nobody writes to the volume. */
+  async rename(): Promise<void> {
+    await rename(this.target.directory, this.destination);
+    await syncDirectory(dirname(this.destination));
+    await rm(join(this.destination, COPY_FILE), { force: true });
+  }
+}
+
+/** The failure of a copy for which its pool has no more room. Another attempt would fill the pool again. */
+export function becameFull(pool: string): DriverFailure {
+  return new DriverFailure('DiskFull', `the pool ${pool} became full during the copy: free some space there`, false);
+}

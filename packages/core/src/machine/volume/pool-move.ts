@@ -1,0 +1,209 @@
+/**
+ * Moves a volume to another pool of its host. The host copies it, asks for leave to switch, and switches with one rename on
+ * its disk. The log follows that rename. docs/internals/decisions/pool-moves.md has the reasons.
+ */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { TPM_VOLUME } from '../../model/boot-limits.ts';
+import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
+import type { Host } from '../../model/host.ts';
+import { isArriving } from '../../model/live.ts';
+import { poolEngine } from '../../model/mirror.ts';
+import { blocksReplicas, poolAbilities, poolNames } from '../../model/pool.ts';
+import { isRenaming, type Vm, vmVolumes } from '../../model/vm.ts';
+import type { PoolMove, VmVolume } from '../../model/volume.ts';
+import { commandsText } from '../../model/ways-around.ts';
+import { activeJobs, jobFilling } from '../backup/queue.ts';
+import type { OwnedVolume } from '../snapshot/find.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import type { VolumeCommand } from './commands.ts';
+import { foundInUseProblem } from './differing.ts';
+import { notStoppedRefusal } from './quiet.ts';
+import { roomProblem, shortage } from './room.ts';
+import { unknownVolume, volumeOf } from './volume-of.ts';
+
+/** A move fails after so many switches that did not happen. */
+const SWITCHES_MAX = 3;
+
+type Changes = Partial<Pick<VmVolume, 'pool' | 'place' | 'poolMove' | 'poolMoveFailure'>>;
+
+/** Stores a volume with these changes. Its move and the failure of its last one end, unless `changes` has them. */
+function put(tx: Transaction, { volume, vm }: OwnedVolume, changes: Changes): void {
+  const changed = <T extends VmVolume>(before: T): T => {
+    const next = { ...before };
+    delete next.poolMove;
+    delete next.poolMoveFailure;
+    return { ...next, ...changes };
+  };
+  if (vm !== undefined) tx.put({ ...vm, volumes: vmVolumes(vm).map((one) => (one === volume ? changed(one) : one)) });
+  else if ('kind' in volume) tx.put(changed(volume));
+}
+
+function tell(tx: Transaction, { uid, name }: VmVolume, reason: string, what: string, level?: 'warning'): void {
+  tx.event({ kind: 'volume', name: uid }, reason, `${name} ${what}`, level);
+}
+
+/** Why only a stopped VM can move this volume; undefined when a running one can. */
+function whyOnlyStopped({ spec: { source }, status }: Vm, volume: VmVolume): string | undefined {
+  if (volume.fsType === 'share') return 'the host has a share mounted while its VM runs';
+  if (volume.name === TPM_VOLUME.name) return 'the state of a TPM cannot move while its VM runs';
+  // Only the host knows the hypervisor of a flake.
+  if (source.kind === 'inline' && source.hypervisor !== 'qemu')
+    return `${source.hypervisor} cannot move the disk of a running VM`;
+  return status.phase === 'failed' ? 'its VM has failed, and may start at any time' : undefined;
+}
+
+function vmProblem(state: ClusterState, vm: Vm, volume: VmVolume): string | undefined {
+  const { name } = vm;
+  if (vm.deleting) return `VM ${name} is being deleted`;
+  if (vm.moving !== undefined || isArriving(vm) || isRenaming(vm))
+    return `VM ${name} is being moved or renamed: wait for that`;
+  if (vm.volumeTransfer !== undefined) return `the data of VM ${name} is being transferred: wait for that`;
+  const job = activeJobs(state).find(({ replaces }) => replaces?.uid === vm.uid);
+  if (job !== undefined) return `job ${job.name} is restoring VM ${name}: wait for that`;
+  const mayRun = vm.power === 'running' || notStoppedRefusal(state, vm, '') !== undefined;
+  const why = mayRun ? whyOnlyStopped(vm, volume) : undefined;
+  return volumesDifferProblem(vm) ?? (why && `${why}: first run \`n3xctl vm stop ${name} --wait\``);
+}
+
+/** Why a volume cannot move to any pool now. */
+function volumeProblem(state: ClusterState, { volume, vm }: OwnedVolume, host: Host): string | undefined {
+  const { uid, former } = volume;
+  if ('kind' in volume && volume.deleting === true) return 'it is being deleted';
+  if ('kind' in volume && volume.moving !== undefined) return 'it moves to another host: wait until it is there';
+  if (volume.origin !== undefined || jobFilling(state, uid) !== undefined) return 'it is being restored: wait for that';
+  if (volume.growing === true) return 'it is growing: wait for that';
+  if (!host.reachable) return `its host ${host.name} is unreachable: bring that back first`;
+  // The record of that copy has no pool of its own.
+  if (former !== undefined && state.host(former.hostId) !== undefined) {
+    const wayOut = vm?.power === 'stopped' ? `first run \`n3xctl vm start ${vm.name} --wait\`` : 'wait for that';
+    return `${former.host} has not deleted its old copy yet: ${wayOut}`;
+  }
+  return foundInUseProblem(state, host.id, uid, vm?.name) ?? (vm && vmProblem(state, vm, volume));
+}
+
+/** Why the replicas of a VM keep its volume out of a pool. Without a limit of loss, the answer only warns of their end. */
+function replicaProblem(state: ClusterState, vm: Vm, host: Host, needed: Pick<VmVolume, 'pool' | 'sizeMib'>) {
+  const { pool } = needed;
+  const holds = (other: Host): boolean =>
+    other.id !== host.id &&
+    (poolAbilities(other, pool)?.snapshots ?? 'none') !== 'none' &&
+    poolEngine(other, pool) === undefined;
+  for (const other of (vm.replication?.hostIds ?? []).flatMap((id) => state.host(id) ?? []).filter(holds)) {
+    const full = shortage(state, other, [needed]);
+    if (full !== undefined) return `${other.name}, which holds its replicas, ${full}`;
+  }
+  if (vm.spec.maxLossSeconds === undefined) return undefined;
+  const needs = `VM ${vm.name} needs replicas for its --max-loss`;
+  if (blocksReplicas(host, pool))
+    return `${needs}, and that pool has no instant snapshots: choose another pool, or remove the limit`;
+  if ([...state.hosts()].some(holds)) return undefined;
+  return `${needs}, and no other host has a pool ${pool} for them: add one, or remove the limit`;
+}
+
+function targetProblem(state: ClusterState, { volume, vm }: OwnedVolume, host: Host, pool: string): string | undefined {
+  const mirrored = [volume.pool, pool].find((one) => poolEngine(host, one) !== undefined);
+  if (mirrored !== undefined) {
+    const name = vm?.name ?? 'VM';
+    const lines = commandsText(`vm export ${name} FILE`, `vm import FILE --as NEW --pool ${pool}`);
+    return `the pool ${mirrored} is mirrored. For a copy of ${vm ? 'the' : 'a'} VM with all its disks in ${pool}, run ${lines}`;
+  }
+  const needed = { pool, sizeMib: volume.sizeMib };
+  const full = roomProblem(state, host, [needed]);
+  return full === undefined ? vm && replicaProblem(state, vm, host, needed) : `${host.name} ${full}`;
+}
+
+/** `volumePoolMove`. */
+export function applyVolumePoolMove(tx: Transaction, { uid, pool }: VolumeCommand<'volumePoolMove'>): Verdict {
+  const { state } = tx;
+  const found = volumeOf(state, uid);
+  if (found === undefined) return unknownVolume(uid);
+  const { volume, vm } = found;
+  const { poolMove, place } = volume;
+  if ((poolMove ?? volume).pool === pool) return unchanged();
+  const refuse = (why: string): Verdict =>
+    no(ERROR_CODES.refused, `volume ${volume.name} cannot move to the pool ${pool}: ${why}`, { uid, pool });
+  if (poolMove !== undefined)
+    return refuse(`it moves to ${poolMove.pool}: wait for that, or run \`n3xctl volume move ${uid} --cancel\``);
+  if (!volume.created)
+    return refuse(`it does not exist yet${vm ? `: first run \`n3xctl vm start ${vm.name} --wait\`` : ''}`);
+  const host = state.host(place?.hostId);
+  if (host === undefined) return refuse(`its host ${place?.host} has left the cluster`);
+  const problem = targetProblem(state, found, host, pool) ?? volumeProblem(state, found, host);
+  if (problem !== undefined) return refuse(problem);
+  put(tx, found, { poolMove: { index: tx.index, pool, step: 'copy' } });
+  tell(tx, volume, 'Moving', `is copied from the pool ${volume.pool} to ${pool} on ${host.name}`);
+  return done();
+}
+
+/** `volumeMoveCancel`, for a volume that moves to another pool. */
+export function cancelPoolMove(tx: Transaction, found: OwnedVolume, { pool, step }: PoolMove): Verdict {
+  const { volume } = found;
+  const { uid, name, place } = volume;
+  if (step === 'copy' || place === undefined) {
+    put(tx, found, {});
+    tell(tx, volume, 'MoveCancelled', `stays in the pool ${volume.pool}, as asked for`);
+    return done();
+  }
+  const host = tx.state.host(place.hostId);
+  if (host === undefined || poolNames(host).includes(pool)) {
+    const wayOut = `wait for that. If the pool is lost, first remove it from the configuration of ${place.host}`;
+    return no(ERROR_CODES.refused, `volume ${name} is switching to the pool ${pool}: ${wayOut}`, { uid, pool });
+  }
+  // If the pool comes back, its image must not count as newer.
+  put(tx, found, { place: { ...place, move: tx.index } });
+  tell(
+    tx,
+    volume,
+    'MoveCancelled',
+    `stays in the pool ${volume.pool}, without any writes that went to ${pool}`,
+    'warning',
+  );
+  return done();
+}
+
+function fail(tx: Transaction, found: OwnedVolume, { pool }: PoolMove, why = 'its host has given up'): Verdict {
+  put(tx, found, { poolMoveFailure: { pool, message: why } });
+  tell(tx, found.volume, 'MoveCancelled', `stays in the pool ${found.volume.pool}: ${why}`, 'warning');
+  return done();
+}
+
+/** `volumePoolMoved`. The disk decides, also about a move that a recovery has lost. */
+export function applyVolumePoolMoved(tx: Transaction, command: VolumeCommand<'volumePoolMoved'>): Verdict {
+  const { hostId, index, pool } = command;
+  const found = volumeOf(tx.state, command.uid);
+  if (found?.volume.place?.hostId !== hostId || !hasArrived(found.volume, { pool, move: index }, tx.index))
+    return unchanged();
+  const { volume } = found;
+  put(tx, found, { pool, place: { ...found.volume.place, move: index } });
+  tell(tx, volume, 'Moved', `is in the pool ${pool}, and no longer in ${volume.pool}`);
+  return done();
+}
+
+/** Whether an image on the host of a volume has come to another pool than the state knows. `nowIndex` is that of the state. */
+export function hasArrived(
+  { pool, place, created, origin, mirror }: VmVolume,
+  image: { readonly pool: string; readonly move?: number | undefined },
+  nowIndex: number,
+): boolean {
+  const { move = 0 } = image;
+  const isPlain = created && (origin ?? mirror) === undefined;
+  return isPlain && image.pool !== pool && move > (place?.move ?? 0) && move <= nowIndex;
+}
+
+/** `volumePoolCopy`. Each report counts only in its own step, because it may come late. */
+export function applyVolumePoolCopy(tx: Transaction, command: VolumeCommand<'volumePoolCopy'>): Verdict {
+  const { hostId, index, news, copiedBytes, failure } = command;
+  const found = volumeOf(tx.state, command.uid);
+  const move = found?.volume.poolMove;
+  if (found?.volume.place?.hostId !== hostId || move?.index !== index) return unchanged();
+  if (move.step !== (news === 'unswitched' ? 'switch' : 'copy')) return unchanged();
+  const switches = (move.switches ?? 0) + 1;
+  if (news === 'failed' || (news === 'unswitched' && switches >= SWITCHES_MAX)) return fail(tx, found, move, failure);
+  // A new index voids the copy, and all reports about it.
+  if (news === 'unswitched') put(tx, found, { poolMove: { index: tx.index, pool: move.pool, step: 'copy', switches } });
+  else if (news === 'whole') put(tx, found, { poolMove: { ...move, step: 'switch' } });
+  else put(tx, found, { poolMove: { ...move, copiedBytes: copiedBytes ?? 0 } });
+  return done();
+}

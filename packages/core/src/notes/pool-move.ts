@@ -1,0 +1,98 @@
+/** What a move to another pool means for a volume's snapshots, replicas and backups. */
+import { selects } from '../machine/backup/due.ts';
+import { replicaHostProblem } from '../machine/snapshot/failover.ts';
+import type { OwnedVolume } from '../machine/snapshot/find.ts';
+import { replicaPlan } from '../machine/snapshot/replicas.ts';
+import { poolProblem } from '../machine/snapshot/request.ts';
+import { keptSnapshots } from '../machine/snapshot/standing.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { volumeSpecs } from '../machine/volume/volumes.ts';
+import { isMachineVolume } from '../model/boot-limits.ts';
+import type { Note } from '../model/note.ts';
+import { isPoolInMemory, poolNames } from '../model/pool.ts';
+import { type Vm, type VmSpec, vmVolumes } from '../model/vm.ts';
+import { DEFAULT_POOL, lineOf, type VmVolume } from '../model/volume.ts';
+
+function* ofSnapshots(state: ClusterState, { volume, vm }: OwnedVolume, moved: VmVolume): Generator<Note> {
+  const parts = keptSnapshots(state, volume).flatMap((one) => one.parts.filter(({ line }) => line === lineOf(volume)));
+  const staying = parts.filter(({ pool }) => pool !== moved.pool);
+  if (staying.length > 0) {
+    const pools = [...new Set(staying.map(({ pool }) => pool))].join(', ');
+    const what = staying.length === 1 ? 'its snapshot stays' : `its ${staying.length} snapshots stay`;
+    const message = `${what} in the pool ${pools}, which keeps that space in use. A rollback then copies all data`;
+    yield { code: 'SnapshotsKeepPool', message };
+  }
+  const problem = volume.protection?.snapshotSeconds && poolProblem(state, moved, vm !== undefined);
+  if (problem) yield { code: 'SnapshotsEnd', message: `it gets no more scheduled snapshots: ${problem}` };
+}
+
+function* ofReplicas(state: ClusterState, vm: Vm, moved: VmVolume): Generator<Note> {
+  if (replicaPlan(state, vm) === undefined) return;
+  const { name } = vm;
+  const after = { ...vm, volumes: vmVolumes(vm).map((one) => (one.uid === moved.uid ? moved : one)) };
+  const others = [...state.hosts()].filter(({ id }) => id !== moved.place?.hostId);
+  const able = others.filter((host) => replicaHostProblem(state, after, host) === undefined);
+  const plan = replicaPlan(state, after);
+  const why =
+    plan === undefined
+      ? `the pool ${moved.pool} asks for none: \`n3xctl volume set ${moved.uid} replicate=5m\` keeps them`
+      : (poolProblem(state, moved, true) ??
+        (able.length === 0 ? `no other host has a pool ${moved.pool} that can hold them` : undefined));
+  if (why !== undefined) return yield { code: 'ReplicasEnd', message: `${name} gets no more replicas, because ${why}` };
+  if (able.length < (plan?.count ?? 0)) {
+    const message = `only ${able.map((host) => host.name).join(', ')} can hold its replicas in a pool ${moved.pool}`;
+    yield { code: 'TooFewReplicas', message };
+  }
+  const message = `${name} gets no replicas during the move, and the next one is a full copy. Until then, a failover has the data from before the move`;
+  yield { code: 'ReplicasWait', message };
+}
+
+function* ofVm(state: ClusterState, vm: Vm, volume: VmVolume, pool: string): Generator<Note> {
+  const { name } = vm;
+  if ([...state.table('backupschedule').all()].some((one) => selects(one, vm))) {
+    const message = `backups of ${name} wait for the end of the move, and the next one reads all of ${volume.name}`;
+    yield { code: 'BackupsWait', message };
+  }
+  const small = vmVolumes(vm).filter((one) => one !== volume && isMachineVolume(one) && one.pool === volume.pool);
+  for (const one of isMachineVolume(volume) ? [] : small.filter(({ poolMove }) => poolMove === undefined)) {
+    const message = `${one.name} stays in the pool ${one.pool}: \`n3xctl volume move ${one.uid} --pool ${pool}\` moves it too`;
+    yield { code: 'PoolLeftBehind', message };
+  }
+  const others = [...state.hosts()].filter(({ id }) => id !== volume.place?.hostId);
+  const lacking = others.filter((host) => poolNames(host).includes(volume.pool) && !poolNames(host).includes(pool));
+  if (lacking.length > 0) {
+    const which = lacking.length === 1 ? `${lacking[0]?.name}, which has` : `${lacking.length} hosts that have`;
+    yield { code: 'PoolMissing', message: `${name} can then no longer move to ${which} no pool ${pool}` };
+  }
+  if (vm.collection !== undefined && volume.declared === undefined) {
+    const message = `name the pool ${pool} in the files of the collection ${vm.collection.name} too. An apply never moves a volume back`;
+    yield { code: 'PoolDiffers', message };
+  }
+}
+
+/** The notes for a volume that is about to move to `pool`. */
+export function poolMoveNotes(state: ClusterState, owned: OwnedVolume, pool: string): Note[] {
+  const { volume, vm } = owned;
+  const host = state.host(volume.place?.hostId);
+  if (host === undefined) return [];
+  const moved = { ...volume, pool };
+  const inMemory: Note = {
+    code: 'PoolInMemory',
+    message: `the pool ${pool} is in memory: a reboot of ${host.name} empties it`,
+  };
+  return [
+    ...(isPoolInMemory(host, pool) ? [inMemory] : []),
+    ...ofSnapshots(state, owned, moved),
+    ...(vm === undefined ? [] : [...ofReplicas(state, vm, moved), ...ofVm(state, vm, volume, pool)]),
+  ];
+}
+
+/** The notes for a file that still has volumes in the pools that they have left. */
+export function formerPoolNotes(vm: Vm, declared: VmSpec): Note[] {
+  return volumeSpecs(declared).flatMap(({ name, from, pool = DEFAULT_POOL }): Note[] => {
+    const real = vmVolumes(vm).find((one) => one.name === name);
+    if (real === undefined || real.pool === pool || from !== undefined) return [];
+    const message = `volume ${name} is in the pool ${real.pool}, and stays there: name that pool in the file, or run \`n3xctl volume move ${real.uid} --pool ${pool}\``;
+    return [{ code: 'PoolDiffers', message }];
+  });
+}

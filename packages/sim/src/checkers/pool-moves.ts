@@ -1,0 +1,82 @@
+/** S5 for moves between pools: of the two images of a volume, exactly one is the truth, and the other one goes. */
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { volumeOf } from '@n3x/core/machine/volume/volume-of';
+import type { ObjectChange } from '@n3x/core/model/object';
+import { vmVolumes } from '@n3x/core/model/vm';
+import type { VmVolume } from '@n3x/core/model/volume';
+import { type ObservedHost, Violation, type VolumeEvent, type WorldObserver } from '../world/observer.ts';
+import { rule } from '../world/rule.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
+
+export const TRUE_POOL = rule('S5 true-pool', {
+  summary: 'a volume has its latest data in the pool that the log names, unless the log has allowed a switch',
+  promise:
+    'Guests write only to the image in the pool that the log names, or to the new one of a switch that the log has allowed. When a move ends, the log names the pool with the latest data.',
+  broken:
+    'The host has switched without leave, or the log has ended a switch without its word. Look at the steps of the move, and at when the host took each.',
+  shows: ['clients', 'applies'],
+});
+
+function volumesIn(object: ObjectChange['object'] | undefined): readonly VmVolume[] {
+  return object?.kind === 'vm' ? vmVolumes(object) : object?.kind === 'volume' ? [object] : [];
+}
+
+/** Watches volumes that move between pools. */
+export class PoolMoveRules implements WorldObserver {
+  readonly counts = { movedLive: 0, movedStill: 0, poolMovesEnded: 0, switchesRepeated: 0 };
+  readonly #state: () => ClusterState | undefined;
+  readonly #hosts: () => readonly SimulatedHost[];
+
+  constructor(state: () => ClusterState | undefined, hosts: () => readonly SimulatedHost[]) {
+    this.#state = state;
+    this.#hosts = hosts;
+  }
+
+  #machine(hostId: number | undefined): SimulatedHost | undefined {
+    return this.#hosts().find(({ id, isRetired }) => id === hostId && !isRetired);
+  }
+
+  volume(host: ObservedHost, uid: string, event: VolumeEvent): void {
+    const state = this.#state();
+    const volume = state && event === 'written' ? volumeOf(state, uid)?.volume : undefined;
+    if (volume?.place?.hostId !== host.id) return;
+    const pool = this.#machine(host.id)?.volumes.disk.images.get(uid)?.pool ?? volume.pool;
+    if (pool === volume.pool || (volume.poolMove?.step === 'switch' && pool === volume.poolMove.pool)) return;
+    const message = `a guest on ${host.name} writes to volume ${uid} in the pool ${pool}, but the log has it in ${volume.pool}`;
+    throw new Violation(TRUE_POOL, message);
+  }
+
+  /** An entry was applied. */
+  applied(changes: readonly ObjectChange[]): void {
+    const state = this.#state();
+    for (const old of changes.flatMap(({ before }) => volumesIn(before))) {
+      const { volume, vm } = (state && old.poolMove && volumeOf(state, old.uid)) ?? {};
+      if (volume === undefined || volume.poolMove?.index === old.poolMove?.index) continue;
+      this.#checkEnd(volume);
+      if (volume.poolMove !== undefined) this.counts.switchesRepeated += 1;
+      else if (volume.pool === old.pool) this.counts.poolMovesEnded += 1;
+      else this.counts[vm?.status.pid === undefined ? 'movedStill' : 'movedLive'] += 1;
+    }
+  }
+
+  #checkEnd({ uid, pool, place }: VmVolume): void {
+    const disk = this.#machine(place?.hostId)?.volumes.disk;
+    const newest = disk?.images.get(uid);
+    if (newest === undefined || newest.pool === pool) return;
+    throw new Violation(TRUE_POOL, `the log leaves volume ${uid} in the pool ${pool}, but it is in ${newest.pool}`);
+  }
+
+  /** The first move that has not ended, or has left something behind. */
+  whyNotSettled(state: ClusterState): string | undefined {
+    const all = [...[...state.vms()].flatMap(vmVolumes), ...state.table('volume').all()];
+    for (const { uid, place, poolMove } of all) {
+      const machine = state.host(place?.hostId) && this.#machine(place?.hostId);
+      if (machine === undefined) continue;
+      if (poolMove !== undefined) return `volume ${uid} still moves to the pool ${poolMove.pool}`;
+      const { twins, copies } = machine.volumes.disk;
+      const left = twins.get(uid) ?? copies.get(uid);
+      if (left !== undefined) return `${machine.name} has a second image of volume ${uid} in the pool ${left.pool}`;
+    }
+    return undefined;
+  }
+}

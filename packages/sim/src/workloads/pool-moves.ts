@@ -1,0 +1,117 @@
+/** The parts of a run whose hosts have two pools, and whose users move volumes between them. */
+import type { Random } from '@n3x/core/base/random';
+import type { LoopInput } from '@n3x/core/loop/input';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { volumeOf } from '@n3x/core/machine/volume/volume-of';
+import { vmVolumes } from '@n3x/core/model/vm';
+import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import type { VolumePort } from '@n3x/core/ports/volumes';
+import { PoolMoveRules } from '../checkers/pool-moves.ts';
+import type { Trace } from '../trace/trace.ts';
+import type { SimulatedHost } from '../world/simulated-host.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import { Asker, type Pick } from './asker.ts';
+import type { Workload } from './operation.ts';
+import type { Parts } from './parts.ts';
+
+const SECOND_POOL = 'fast';
+const POOLS = [DEFAULT_POOL, SECOND_POOL];
+/** Maximum time in ms from the begin of a switch to the mishap that is aimed at it, and until a daemon is back. */
+const AIM_MS = 250;
+const DOWN_MS = 3_000;
+
+/** The workloads with these parts. */
+export function poolMoveWorkloads(next: Workload['next']): Record<string, Workload> {
+  const base = { clients: 1, pauseMs: 3_000, membership: false, poolMoves: true, next } as const;
+  return {
+    'pool-moves': {
+      ...base,
+      name: 'pool-moves',
+      summary: 'like snapshots, while volumes move between two pools and daemons die as they switch',
+      data: 'snapshots',
+    },
+    'replica-pool-moves': {
+      ...base,
+      name: 'replica-pool-moves',
+      summary: 'like replicas, while volumes move between two pools',
+      data: 'replicas',
+      views: true,
+      aims: { outages: true },
+    },
+  };
+}
+
+function withSecondPool(input: LoopInput): LoopInput {
+  if (input.type !== 'hostInfo') return input;
+  const { settings, facts } = input;
+  const pools = POOLS.map((name) => ({ name, path: `/${name}`, reserveMib: 0 }));
+  const measured = facts.pools?.flatMap((one) => POOLS.map((name) => ({ ...one, name })));
+  return { ...input, settings: { ...settings, pools }, facts: { ...facts, ...(measured && { pools: measured }) } };
+}
+
+function choose(state: ClusterState, pick: Pick, random: Random): Command[] {
+  const all = [...[...state.vms()].flatMap(vmVolumes), ...state.table('volume').all()];
+  const moving = all.filter(({ poolMove }) => poolMove !== undefined);
+  const switching = pick(moving.filter(({ poolMove }) => poolMove?.step === 'switch'));
+  const { uid = '', pool } = switching ?? pick(all) ?? {};
+  const vm = volumeOf(state, uid)?.vm;
+  if (switching !== undefined && vm !== undefined && random.below(2) === 0)
+    return [{ type: 'vmSetPower', name: vm.name, power: vm.power === 'running' ? 'stopped' : 'running' }];
+  if (switching !== undefined || random.below(12) === 0) return uid === '' ? [] : [{ type: 'volumeMoveCancel', uid }];
+  // Replicas and snapshots need some time without a move.
+  if (pool === undefined || moving.length >= 2 || random.below(2) === 0) return [];
+  return [{ type: 'volumePoolMove', uid, pool: pool === DEFAULT_POOL ? SECOND_POOL : DEFAULT_POOL }];
+}
+
+/** What a run needs to exercise and check moves between pools. */
+export function poolMoveParts(world: () => World, state: () => ClusterState | undefined, random: Random): Parts {
+  const rules = new PoolMoveRules(state, () => world().hosts);
+  let users: Asker<Command> | undefined;
+  let isOn = false;
+  const aimAt = (host: SimulatedHost): void => {
+    const { timeline } = world();
+    const kind = random.below(2) === 0 ? 'process' : 'power';
+    timeline.after(random.below(AIM_MS), () => {
+      if (!isOn || !world().hosts.every(({ isUp, isRetired }) => isUp || isRetired) || !host.isUp) return;
+      host.crash(kind);
+      timeline.after(random.below(DOWN_MS), () => void (host.isUp || host.isRetired || host.start()));
+    });
+  };
+  const around = (inner: Tampering): Tampering => ({
+    ...inner,
+    input: (host, input) => inner.input?.(host, withSecondPool(input)) ?? [withSecondPool(input)],
+    ports(host, ports, deliver) {
+      const machine = world().hosts.find(({ name }) => name === host.name);
+      if (machine !== undefined) machine.volumes.secondPool = SECOND_POOL;
+      const volumes: VolumePort = {
+        perform(token, action) {
+          if (machine !== undefined && action.type === 'switch' && random.below(4) === 0) aimAt(machine);
+          ports.volumes.perform(token, action);
+        },
+      };
+      return inner.ports?.(host, { ...ports, volumes }, deliver) ?? { ...ports, volumes };
+    },
+  });
+  return {
+    rules,
+    observer: rules,
+    around,
+    whyNotSettled: (now) => rules.whyNotSettled(now),
+    start(trace: Trace): void {
+      isOn = true;
+      users = new Asker(world(), random, trace, {
+        name: 'pool-mover',
+        pauseMs: 150,
+        choose: (now, _through, pick) => choose(now, pick, random),
+        text: (command) => `asks for ${JSON.stringify(command)}`,
+      });
+      users.start();
+    },
+    finish(): void {
+      isOn = false;
+      users?.finish();
+    },
+  };
+}
