@@ -48,7 +48,8 @@ async function mustGrow(task: Task, settings: Settings): Promise<boolean> {
     return wanted.sizeMib > sizeMib;
   }
   const now = `project = "${project}", fs_type = "${fsType}", pool = "${pool}" and at least size_mib = ${sizeMib}`;
-  throw new N3xError(ERROR_CODES.refused, `volume ${task.id} can only grow: keep ${now}, or add another volume`);
+  const move = wanted.pool === pool ? '' : `. \`n3xctl volume move ${task.id} --pool ${wanted.pool}\` changes its pool`;
+  throw new N3xError(ERROR_CODES.refused, `volume ${task.id} can only grow: keep ${now}, or add another volume${move}`);
 }
 
 async function create({ cluster, id: name }: Task, { sizeMib, fsType, pool, host }: Settings): Promise<Written> {

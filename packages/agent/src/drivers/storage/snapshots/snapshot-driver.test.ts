@@ -75,7 +75,8 @@ t.test('a snapshot is taken once, outlives its volume, and is restored', async (
   await act({ type: 'remove', volume: TWO });
   const volume = { ...TWO, uid: 'v20-0', sizeMib: 3 };
   const from = { snapshot: 's9', uid: TWO.uid };
-  t.match(await act({ type: 'restore', volume: { ...volume, pool: 'default' }, from }), { message: /only there/ });
+  t.same(await act({ type: 'restore', volume: { ...TWO, uid: 'v19-0', pool: 'default' }, from }), { ok: true });
+  t.ok(before.equals(await readFile(path('default/v19-0/volume.img'))), 'also in another pool');
   t.same(await act({ type: 'restore', volume, from }), { ok: true });
   await act({ type: 'drop', id: 's9' });
   t.same(seen.snapshots, []);
