@@ -744,6 +744,10 @@
       type = { choices = [ "running" "stopped" ]; };
       description = "whether it runs (default: a new one runs, and an existing one stays as it is)";
     };
+    atNextStart = {
+      type = "bool";
+      description = "an apply does not restart its guest: changes that need it stay pending until the next start";
+    };
     protected = {
       type = "bool";
       description = "nobody can delete it or its data; only `n3xctl vm unprotect` ends that";

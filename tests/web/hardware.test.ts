@@ -38,6 +38,7 @@ async function extend(t: Test, me: Awaited<ReturnType<typeof open>>, name: strin
   await me.submit('add-disk', /gets the empty disk data of 32M/);
   await me.press('Add port');
   await me.fill({ 'Guest port': '80' });
+  if (before.power === 'running') await me.tick('Now, with a restart');
   await me.submit('add-port', /adds \d+ → 80.*keeps \d+ → 80/);
   await between?.();
   await me.press('Add network');

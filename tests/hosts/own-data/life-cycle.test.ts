@@ -50,7 +50,9 @@ await t.test('it is backed up while it runs, and drained with its data', async (
   await sh(n1, 'umask 077; echo a-key-for-the-test-of-wiki >/srv/nas/key');
   await ctl(n1, 'backup target create vault /srv/nas/vault --key-file /srv/nas/key');
   await ctl(n1, 'backup create wiki');
-  await ctl(n1, 'vm update wiki --max-loss 5m');
+  await ctl(n1, 'vm update wiki --max-loss 5m --wait');
+  t.has(await bootsOn(n1), { image: 3, share: 3 }, 'its failover needs no restart');
+  await ctl(n1, 'vm restart wiki --wait');
   t.has(await bootsOn(n1), { image: 4, share: 4 });
   await ctl(n1, 'host drain n1');
   const host = await hostOfWiki();

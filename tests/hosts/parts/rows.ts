@@ -21,6 +21,11 @@ export const ROWS = {
   member: {
     parts: ['set', 'own disk', 'secret', 'two networks', 'replica'],
     memory: '160M',
-    refusals: { 'live migration': /the image own.img/, rename: /the set app names its VMs/ },
+    refusals: {
+      'live migration': /the image own.img/,
+      rename: /the set app names its VMs/,
+      revert: /only single VMs/,
+      'update at the next start': /is for single VMs/,
+    },
   },
 } as const satisfies Record<string, Row>;

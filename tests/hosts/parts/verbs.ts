@@ -50,6 +50,20 @@ async function changePools({ site, vm, isRunning }: Cell): Promise<string> {
   return first;
 }
 
+/** The change stays pending through the verbs that follow, until a stop. */
+async function waitingUpdate(cell: Cell): Promise<string> {
+  return `${await withMoreMemory(cell)} --at-next-start`;
+}
+
+/** A set refuses it. */
+async function putOff(cell: Cell): Promise<void> {
+  if (cell.vm === cell.owner) await cell.site.ctl(await waitingUpdate(cell));
+}
+
+async function hasTaken({ site, vm }: Cell): Promise<void> {
+  if ((await site.vm(vm)).pending !== undefined) throw new Error(`${vm} still has pending changes`);
+}
+
 /** Waits for a replica with all that the guest has written, and cuts the power of its host. */
 async function loseHost({ site, vm }: Cell): Promise<void> {
   const sinceMs = Date.now();
@@ -77,9 +91,17 @@ export const VERBS = {
   restart: { command: ({ owner }) => `vm restart ${owner} --wait`, only: 'running' },
   reset: { command: ({ vm }) => `vm reset ${vm} --wait`, only: 'running' },
   update: { command: withMoreMemory },
+  revert: { before: putOff, command: ({ owner }) => `vm revert ${owner}`, only: 'running', keepsRunning: true },
+  'next start': {
+    before: putOff,
+    command: ({ owner }) => `vm restart ${owner} --wait`,
+    only: 'running',
+    after: hasTaken,
+  },
   rollback: { command: ({ owner }) => `vm rollback ${owner} --wait` },
   grow: { command: async ({ site, vm }) => `volume grow ${(await site.vm(vm)).volumes?.[0]?.uid} +16M` },
   'move to another pool': { command: changePools, keepsRunning: true },
+  'update at the next start': { command: waitingUpdate, only: 'running', keepsRunning: true },
   'live migration': { command: migrate('--live '), result: 'moved', only: 'running', keepsRunning: true },
   'offline migration': { command: migrate('--cold '), result: 'moved' },
   drain: {
@@ -89,7 +111,6 @@ export const VERBS = {
   },
   'snapshot and restore': {
     save: ({ vm, id }) => `vm snapshot ${vm} ${id} --wait`,
-    before: ({ site, vm }) => site.ctl(`vm stop ${vm} --wait`),
     command: ({ vm, id }) => `vm rollback ${vm} ${id} --wait`,
   },
   'restore in place': {

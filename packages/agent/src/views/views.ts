@@ -27,13 +27,22 @@ import type { Key } from '@n3x/core/model/user';
 import { type Vm, type VmPhase, vmFailover, vmResources } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { dataView } from './data-view.ts';
+import { pendingView } from './pending-view.ts';
 
 /** A VM with its host's name, its ports, and the status to show. */
 export function vmView(state: ClusterState, vm: Vm): VmView {
   const host = vm.assignment === null ? undefined : state.host(vm.assignment.hostId);
   const status = effectiveStatus(vm, host);
   // The considered options are in the explanation of its placement.
-  const { revisions: _revisions, decision: _decision, standbyHosts: _standby, moving, ...shown } = vm;
+  const {
+    revisions: _revisions,
+    decision: _decision,
+    standbyHosts: _standby,
+    pending: _pending,
+    moving,
+    ...shown
+  } = vm;
+  const pending = pendingView(state, vm);
   const standby = standbyView(state, vm);
   const movingTo = state.host(moveTargetId(vm))?.name;
   const to = movingTo === undefined ? {} : { movingTo };
@@ -41,6 +50,7 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
     ...shown,
     ...(moving === undefined ? {} : { moving: shownMove(moving) }),
     ...to,
+    ...(pending === undefined ? {} : { pending }),
     ...dataView(state, vm),
     ...(standby === undefined ? {} : { standby }),
     project: projectOf(vm.name),

@@ -137,7 +137,7 @@ const WITHOUT_WAITING: Record<string, string> = {
     policy create, policy delete, policy set, project annotate, project create, project delete, project set, rollout pause,
     secret create, secret recovery-key, secret unlock, token create, token revoke, user create, user delete,
     user disable, user enable, user invite, user link, vm adopt, vm annotate, vm release, vm protect, vm unprotect,
-    vm resolve-volumes, volume attach, volume detach, volume set`,
+    vm resolve-volumes, vm revert, volume attach, volume detach, volume set`,
   'it changes nothing, but must ask a host': 'host diff, host drift, host generations, host orphans, network check',
   'n3xctl itself carries the data, so it cannot return earlier': 'vm export, vm import',
   'n3xctl itself does the work, so it cannot return earlier': 'cluster test',

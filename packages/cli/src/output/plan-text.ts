@@ -71,7 +71,9 @@ function withHintsOnce(objects: readonly Planned[]): Planned[] {
 
 /** Every object that differs from the files. Empty when none does. */
 export function planText({ objects }: Pick<PlanView, 'objects'>, paint: Paint): string {
-  const shown = withHintsOnce(objects.filter(({ action }) => action !== 'none'));
+  const shown = withHintsOnce(
+    objects.filter(({ action, noteCodes }) => action !== 'none' || noteCodes?.includes('ChangesPending')),
+  );
   const text = shown.map((one) => objectText(one, paint)).join('');
   return text === '' ? '' : `${text}\n`;
 }

@@ -35,7 +35,11 @@ import { shapeText } from './shape-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 import { copyCell, copyFields, copyProblems } from './warning-text.ts';
 
-type ShownVm = VmView & { readonly guest?: GuestReport; readonly follow?: Followed };
+type ShownVm = VmView & {
+  readonly guest?: GuestReport;
+  readonly follow?: Followed;
+  readonly waiting?: readonly string[];
+};
 
 /** How a phase is painted. */
 export const PHASE_TONES: Readonly<Record<VmView['phase'], Tone>> = {
@@ -289,6 +293,7 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number, wide: boolea
     ['Failed units', failedUnitsNow(status).join(', ') || undefined],
     ['Power', detail(`${vm.power}${vm.deleting ? ', being deleted' : ''}`, vm.deleting || vm.power !== vm.phase)],
     ['Protected', vm.protected && `against deletion, until \`n3xctl vm unprotect ${vm.name}\``],
+    ...(vm.waiting ?? []).map((line) => ['Pending', printable(line)] as const),
     ['Clone of', vm.clonedFrom?.name],
     ['Former name', vm.renamed?.from],
     ['Host', vm.hostName === null ? 'none' : hostText(vm)],

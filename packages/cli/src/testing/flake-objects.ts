@@ -97,6 +97,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, object>>>
       failover: 'restart',
       hostLossGrace: '30s',
       priority: -5,
+      atNextStart: true,
       protected: true,
       protection: {
         data: { replicate: '1m', replicas: 2, snapshots: '1h', keep: '24,7d' },

@@ -60,6 +60,8 @@ export function isSet(name: string): UsageError {
 const DONE = {
   create: ['created', 'created'],
   update: ['update requested', 'updated'],
+  putOff: ['update pending', 'update pending'],
+  revert: ['reverted', 'reverted'],
   rollback: ['rollback requested', 'rolled back'],
   scale: ['scale requested', 'scaled'],
 } as const;

@@ -7,7 +7,7 @@ import { reasonText } from '../output/vm-text.ts';
 import { vmWork } from '../sdk/texts/work.ts';
 
 /** The state that a wait is for. */
-export type VmGoal = 'running' | 'stopped' | 'gone' | 'updated';
+export type VmGoal = 'running' | 'stopped' | 'gone' | 'updated' | 'restored';
 
 /** What one state of a VM means for the goal. */
 export type GoalState =
@@ -20,7 +20,7 @@ export type GoalState =
   | { readonly type: 'overtaken'; readonly text: string };
 
 /** The VM as it was when the command changed it. */
-export type VmBaseline = Pick<VmView, 'uid' | 'generation' | 'restarts' | 'revision'> & {
+export type VmBaseline = Pick<VmView, 'uid' | 'generation' | 'restarts' | 'revision' | 'pending'> & {
   readonly status?: Pick<VmView['status'], 'phase' | 'sinceMs'>;
 };
 
@@ -52,14 +52,25 @@ function checkBuild({ revision: wanted }: VmBaseline, vm: VmView): GoalState | u
   return revision.state === 'pending' ? { type: 'waiting', text: stateText(vm) } : undefined;
 }
 
+/** Checks a failover that a change has turned on. Undefined if it has not, or the host has confirmed it. */
+function checkFence({ pending }: VmBaseline, vm: VmView): GoalState | undefined {
+  const awaits = (fields: readonly string[] = []) => fields.includes('failover') || fields.includes('maxLossSeconds');
+  if (!awaits(pending?.fields) || vm.failover === 'restart') return undefined;
+  return awaits(vm.pending?.fields)
+    ? { type: 'waiting', text: 'its host has yet to confirm the fencing watchdog' }
+    : { type: 'overtaken', text: 'its failover stays off: see `n3xctl events`' };
+}
+
 /** Compares one state of a VM with the goal. */
 export function checkGoal(goal: VmGoal, baseline: VmBaseline, vm: VmView): GoalState {
   const waiting: GoalState = { type: 'waiting', text: stateText(vm) };
   if (goal === 'gone') return vm.uid === baseline.uid ? waiting : { type: 'reached' };
+  if (goal === 'restored') return vm.stoppedForRestore === undefined ? { type: 'reached' } : waiting;
   const conflict = conflictText(goal, baseline, vm);
   if (conflict !== undefined) return { type: 'overtaken', text: conflict };
   const build = goal === 'updated' ? checkBuild(baseline, vm) : undefined;
-  return build ?? checkStatus(goal, baseline, vm) ?? waiting;
+  const state = build ?? checkStatus(goal, baseline, vm) ?? waiting;
+  return (state.type === 'reached' && checkFence(baseline, vm)) || state;
 }
 
 /** The change by another user that has made the goal unreachable, if any. */

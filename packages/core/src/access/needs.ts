@@ -183,6 +183,11 @@ function onVm(action: string, name: string, because?: string): Need {
   return { action, name, project: projectOf(name), ...(because === undefined ? {} : { because }) };
 }
 
+/** For a restore that stops this VM and starts it again. */
+function restartNeeds(name: string | undefined): Need[] {
+  return name === undefined ? [] : [onVm('vm.stop', name), onVm('vm.start', name)];
+}
+
 /** What the specs, volumes and snapshots in a command need. `action` is the action of its route. */
 export function contentNeeds(state: ClusterState, action: string, command: Command): Need[] {
   switch (command.type) {
@@ -230,13 +235,22 @@ export function contentNeeds(state: ClusterState, action: string, command: Comma
       return [volumeNeed(state, action, command.uid), ...(vm === undefined ? [] : allVolumesNeeds(state, action, vm))];
     }
     case 'volumeRestore':
-      return [volumeNeed(state, action, command.uid), snapshotNeed(state, action, command.snapshot)];
+      return [
+        volumeNeed(state, action, command.uid),
+        snapshotNeed(state, action, command.snapshot),
+        ...restartNeeds(command.restart && volumeOf(state, command.uid)?.vm?.name),
+      ];
     case 'vmRestore': {
       const build = state.table('snapshot').get(command.snapshot)?.of?.build;
       const { name, withBuild } = command;
       const rollback = { type: 'vmRollback', name, ...(build === undefined ? {} : { to: build }) } as const;
       const ofBuild = withBuild === true ? [onVm('vm.rollback', name), ...contentNeeds(state, action, rollback)] : [];
-      return [snapshotNeed(state, action, command.snapshot), ...allVolumesNeeds(state, action, name), ...ofBuild];
+      return [
+        snapshotNeed(state, action, command.snapshot),
+        ...allVolumesNeeds(state, action, name),
+        ...ofBuild,
+        ...restartNeeds(command.restart && name),
+      ];
     }
     default:
       return volumesNamed(command).map((uid) => volumeNeed(state, action, uid));

@@ -22,6 +22,9 @@ import { setCreateRequestSchema } from './set-routes.ts';
 /** Absent: a new object runs, and an existing one stays as it is. */
 const power = powerSchema.optional();
 
+/** Changes that need a restart wait for the next start. This is no setting of the VM, so an export lacks it. */
+const atNextStart = z.boolean().optional();
+
 /** Settings of a VM beside its spec. A setting that a file leaves out stays as it is. */
 const vmSettings = {
   protected: z.literal(true).optional(),
@@ -42,7 +45,7 @@ export const declarationSchema = z.discriminatedUnion('kind', [
     select: labelsSchema.default({}),
   }),
   z.strictObject({ kind: z.literal('image'), name: vmNameSchema, ...imageRequestSchema.shape }),
-  vmCreateRequestSchema.extend({ kind: z.literal('vm'), power, ...vmSettings }),
+  vmCreateRequestSchema.extend({ kind: z.literal('vm'), power, atNextStart, ...vmSettings }),
   setCreateRequestSchema.extend({ kind: z.literal('vmset'), power }),
 ]);
 /** One object in a file. */

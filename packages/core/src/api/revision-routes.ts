@@ -11,10 +11,15 @@ const nameParams = z.strictObject({ name: vmNameSchema });
 
 /** Body of `POST /v1/vms/:name/spec`. */
 export const vmUpdateRequestSchema = z.strictObject({
-  /** The complete new spec. */
+  /** The complete new spec. A pending change that it lacks is dropped, so begin with `pending.spec` if the VM has one. */
   spec: vmSpecSchema,
   /** Build again even if the spec is unchanged, since the flake's inputs may have moved. */
   rebuild: z.boolean().default(false),
+  /**
+   * `nextStart`: the changes that need a restart stay pending. `now`: they take effect, the pending ones too. Absent:
+   * pending changes keep waiting, unless this update restarts the guest.
+   */
+  when: z.enum(['nextStart', 'now']).optional(),
   /** Refuse with a conflict unless the VM is at this generation. Host reports do not change it. */
   ifGeneration: z.int().min(1).optional(),
 });

@@ -69,6 +69,19 @@ export const vmListQuerySchema = listQuerySchema.extend({ project: projectNameSc
 
 /** A VM as clients see it: the stored object and derived fields. Earlier builds are in its history. */
 export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true, standbyHosts: true }).extend({
+  /** What waits for its next start, or for the fencing watchdog. `spec` beside it describes the machine that runs. */
+  pending: z
+    .object({
+      /** Its spec with the pending changes. */
+      spec: vmSpecSchema,
+      /** The fields in which that differs, such as `source.forwards`. */
+      fields: z.array(z.string()),
+      /** New volumes that the running guest lacks. */
+      volumes: z.array(z.string()).optional(),
+      /** Why the changes could not take effect now. */
+      problem: z.string().optional(),
+    })
+    .optional(),
   /** Its project. `name` includes it too, except for the project `default`. */
   project: z.string(),
   /** Name of the host it is assigned to. */

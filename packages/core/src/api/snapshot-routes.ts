@@ -13,6 +13,7 @@ import {
   listSchema,
   readQuerySchema,
   vmChangeResponseSchema,
+  vmViewSchema,
 } from './schemas.ts';
 import { volumeChangeResponseSchema, volumeRefSchema } from './volume-routes.ts';
 
@@ -69,6 +70,8 @@ const snapshotParams = z.strictObject({ ref: snapshotRefSchema });
 const volumeParams = z.strictObject({ ref: volumeRefSchema });
 const vmParams = z.strictObject({ name: vmNameSchema });
 
+/** A VM that runs shuts down, and starts again. The answer then comes before the restore, which ends `stoppedForRestore`. */
+const restart = z.boolean().optional();
 const createBody = z.strictObject({
   /** Default: its id. */
   name: nameSchema.optional(),
@@ -142,25 +145,29 @@ export const SNAPSHOT_ROUTES = routeTable('snapshots', {
     path: '/v1/volumes/:ref/restore',
     summary: 'Restore a volume from a snapshot',
     description:
-      'A new volume takes its place, and the old one stays as a volume without a VM. The VM must be stopped. With `as`, ' +
+      'A new volume takes its place, and the old one stays as a volume without a VM. The VM must be stopped, unless `restart` is set. With `as`, ' +
       'the new volume gets that name and no VM, and the old one does not change. The answer has the new volume.',
     access: { action: 'write', resource: 'volume', verb: 'restore', anywhere: true },
     params: volumeParams,
-    body: z.strictObject({ snapshot: snapshotRefSchema, as: nameSchema.optional() }),
-    answer: { type: 'json', schema: volumeChangeResponseSchema.extend({ replaced }) },
+    body: z.strictObject({ snapshot: snapshotRefSchema, as: nameSchema.optional(), restart }),
+    answer: {
+      type: 'json',
+      schema: volumeChangeResponseSchema.extend({ replaced, stopping: vmViewSchema.optional() }),
+    },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
   restoreVm: {
     method: 'POST',
     path: '/v1/vms/:name/restore',
-    summary: 'Restore all volumes of a stopped VM from one snapshot',
+    summary: 'Restore all volumes of a VM from one snapshot',
     description:
       'The default is the newest snapshot of all its volumes that a user took. With `withBuild`, the VM also rolls back to ' +
-      'the build that it had then. The old volumes stay as volumes without a VM.',
+      'the build that it had then. The old volumes stay as volumes without a VM, and volumes that came later do not change. ' +
+      'The VM must be stopped, unless `restart` is set.',
     access: { action: 'write', resource: 'volume', verb: 'restore' },
     dryRun: true,
     params: vmParams,
-    body: z.strictObject({ snapshot: snapshotRefSchema.optional(), withBuild: z.boolean().default(false) }),
+    body: z.strictObject({ snapshot: snapshotRefSchema.optional(), withBuild: z.boolean().default(false), restart }),
     answer: { type: 'json', schema: vmChangeResponseSchema.extend({ snapshot: snapshotViewSchema, replaced }) },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },

@@ -2,6 +2,7 @@
  * Objects as they exist. The spec of a VM has its volumes as they were created, because a change there would restart the
  * VM. A file has them as they are now, so that it also works in another cluster.
  */
+
 import type { Declaration } from '../api/collection-routes.ts';
 import { firstFew } from '../base/first-few.ts';
 import type { VolumeChange } from '../machine/collection/commands.ts';
@@ -13,6 +14,7 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { notStoppedRefusal } from '../machine/volume/quiet.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { NEW_CLUSTER_SETTINGS } from '../model/cluster.ts';
+import { wantedSpec } from '../model/pending.ts';
 import {
   chosenMacs,
   isFenced,
@@ -50,8 +52,8 @@ export function settingsOf(vm: Vm): Pick<DeclaredVm, 'protected' | 'volumes'> {
 /** The declaration of an object with its present volumes, and without {@link settingsOf}. */
 export function described(object: Declarable): Declaration {
   if (object.kind !== 'vm') return declarationOf(object);
-  const { kind, name, power, spec } = object;
-  return { kind, name, power, spec: mapVolumes(spec, (volume) => asItIs(object, volume)) };
+  const { kind, name, power } = object;
+  return { kind, name, power, spec: mapVolumes(wantedSpec(object), (volume) => asItIs(object, volume)) };
 }
 
 /** Everything that a file can say about an object. */
@@ -122,6 +124,7 @@ export function undescribed(
       chosenMacs(spec.source).length === 0 &&
       allocation.addresses?.some(({ network }) => state.table('network').get(network)?.spec.link?.bridge),
   );
+  const waiting = [...state.vms()].filter((vm) => vm.pending !== undefined && sees('vm', vm.name));
   const names = (some: readonly { name: string }[]) =>
     firstFew(
       some.map((one) => one.name),
@@ -129,6 +132,7 @@ export function undescribed(
     );
   return [
     isSet && sees('cluster', name) && 'the settings of `n3xctl cluster set` are left out',
+    waiting.length > 0 && `it includes the pending changes of ${names(waiting)}`,
     volumes.length > 0 && `volumes without a VM are left out: ${names(volumes)}`,
     leased.length > 0 &&
       `in another cluster, ${names(leased)} would get new MACs, and so new addresses from the router`,

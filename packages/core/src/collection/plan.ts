@@ -28,6 +28,7 @@ import { bootProblem } from '../model/boot-rules.ts';
 import { DECLARED_KINDS, DECLARED_MAX } from '../model/collection.ts';
 import { shownSource } from '../model/image.ts';
 import { type Note, type NoteCode, noteLists } from '../model/note.ts';
+import { pendingNotes } from '../notes/pending.ts';
 import { formerPoolNotes } from '../notes/pool-move.ts';
 import { addConsequences, addPlacements, ofDeletion } from './consequences.ts';
 import { describedWhole, volumeChanges } from './described.ts';
@@ -187,7 +188,10 @@ class Trial {
       : [];
     if (after.kind === 'vm' && declared.kind === 'vm') taken.push(...formerPoolNotes(after, declared.spec));
     const fields = differences(describedWhole(before), describedWhole(after));
-    if (fields.length === 0) return outcome(declared, isMember ? 'none' : 'take', { notes: taken }, NO_WORK, true);
+    if (fields.length === 0) {
+      const notes = [...taken, ...(after.kind === 'vm' ? pendingNotes(this.state, after, after) : [])];
+      return outcome(declared, isMember ? 'none' : 'take', { notes }, NO_WORK, true);
+    }
     return { ...outcome(declared, 'change', { fields, drift, notes: taken }, work, true), before };
   }
 

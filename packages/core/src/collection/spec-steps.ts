@@ -1,4 +1,5 @@
 /** The steps that give an existing VM another spec. They create its new volumes, and never take one away. */
+
 import type { Step } from '../machine/collection/commands.ts';
 import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
@@ -7,6 +8,7 @@ import { needsBuild } from '../machine/vm/spec-changes.ts';
 import { positionOfNew } from '../machine/volume/attach.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { plugProblem } from '../model/hot-plug.ts';
+import { wantedSpec } from '../model/pending.ts';
 import { type Vm, type VmSpec, type Volume, withVolumeSpecs } from '../model/vm.ts';
 import { whileStoppedText } from '../model/ways-around.ts';
 
@@ -32,10 +34,11 @@ function emptyTwinRefusal(state: ClusterState, vm: Vm, added: readonly Volume[])
   return undefined;
 }
 
-/** The steps from the spec of `vm` to `spec`, or the reason why there are none. */
-export function specSteps(state: ClusterState, vm: Vm, spec: VmSpec): Step[] | string {
+/** The steps from the spec of `vm` to `spec`, or the reason why there are none. With `waits`, none of them restarts it. */
+export function specSteps(state: ClusterState, vm: Vm, spec: VmSpec, waits = false): Step[] | string {
   const { name } = vm;
-  const update = (to: VmSpec, rebuild = false): Step => ({ type: 'vmUpdate', name, spec: to, rebuild });
+  const when = waits ? ({ when: 'nextStart' } as const) : {};
+  const update = (to: VmSpec, rebuild = false): Step => ({ type: 'vmUpdate', name, spec: to, rebuild, ...when });
   const present = volumeSpecs(vm.spec);
   const wanted = volumeSpecs(spec);
   const added = wanted.filter((one) => !namesOf(present).includes(one.name));
@@ -43,7 +46,7 @@ export function specSteps(state: ClusterState, vm: Vm, spec: VmSpec): Step[] | s
   // The refusal of an update names the verb that does it by hand.
   const isPossible = inForce(state, 8) && source.kind === 'inline' && vm.spec.source.kind === 'inline';
   if (!isPossible || added.length === 0 || added.some(({ from }) => from !== undefined))
-    return orderRefusal(present, wanted) ?? (same(vm.spec, spec) ? [] : [update(spec)]);
+    return orderRefusal(present, wanted) ?? (same(wantedSpec(vm), spec) ? [] : [update(spec)]);
   const staying = wanted.filter((one) => !added.includes(one));
   // A renamed volume is one that goes, and that refusal says more.
   if (staying.length < present.length) return [update(withVolumeSpecs(spec, staying))];
@@ -58,7 +61,8 @@ export function specSteps(state: ClusterState, vm: Vm, spec: VmSpec): Step[] | s
   if (refusal !== undefined) return refusal;
   const creating = fresh.map((volume): Step => ({ type: 'volumeCreate', name, volume }));
   const created = withVolumeSpecs(vm.spec, listed);
-  const needsRestart = vm.power === 'running' && added.some((one) => plugProblem(source, one.name) !== undefined);
-  if (!needsRestart && same(created, spec)) return creating;
+  const needsRestart =
+    !waits && vm.power === 'running' && added.some((one) => plugProblem(source, one.name) !== undefined);
+  if (!needsRestart && same(wantedSpec({ ...vm, spec: created }), spec)) return creating;
   return [...creating, update(spec, needsRestart && !needsBuild(created, spec))];
 }

@@ -125,7 +125,7 @@ function vmSteps(state: ClusterState, declared: Declared<'vm'>, uid: () => strin
   const protect: Step[] = declared.protected && !vm?.protected ? [{ type: 'vmProtect', name, isOn: true }] : [];
   if (vm === undefined) return [{ type: 'vmCreate', name, uid: uid(), spec, power: power ?? 'running' }, ...protect];
   if (vm.memberOf !== undefined) return `it belongs to the set ${vm.memberOf.set}: declare the set instead`;
-  const steps = specSteps(state, vm, spec);
+  const steps = specSteps(state, vm, spec, declared.atNextStart === true);
   if (typeof steps === 'string') return steps;
   if (power !== undefined && power !== vm.power) steps.push({ type: 'vmSetPower', name, power });
   return [...steps, ...protect];

@@ -240,9 +240,14 @@ export class Leases {
    */
   #givesUp(state: ClusterState): boolean {
     if (!this.#isNeeded || this.#single.isEndless || !this.#own.isBroken(this.#nowMs)) return false;
-    return [...state.vmsOnHost(this.#hostId)].every(
-      ({ spec, status }) => !isFenced(spec) || status.pid === undefined || status.reason === FROZEN,
-    );
+    const vms = [...state.vmsOnHost(this.#hostId)];
+    // Nobody takes a VM that only waits for its fence.
+    if (
+      vms.some(({ fenceChange }) => fenceChange) &&
+      !vms.some(({ spec, power }) => isFenced(spec) && power === 'running')
+    )
+      return false;
+    return vms.every(({ spec, status }) => !isFenced(spec) || status.pid === undefined || status.reason === FROZEN);
   }
 
   #renew(): LeaseRenewMessage | undefined {

@@ -8,6 +8,7 @@
  * Call exactly one of them for every entry, in order. They read nothing but their arguments, and never throw on a
  * proposal that matches its schema.
  */
+
 import { ERROR_CODES } from '../base/errors.ts';
 import type { LogIndex, Term } from '../raft/types.ts';
 import { COMMAND_FORMATS, type Command, type Proposal } from './command.ts';
@@ -21,6 +22,7 @@ import { addCatalogueImages } from './image/image.ts';
 import type { Entry, Rule } from './kind.ts';
 import { KINDS } from './kinds.ts';
 import { settleStreams } from './move/stream.ts';
+import { settlePending } from './pending/settle.ts';
 import { outdated, stillHolds } from './permit.ts';
 import type { ClusterState } from './state/state.ts';
 import { type Changes, Rehearsal, Transaction } from './state/transaction.ts';
@@ -60,6 +62,7 @@ function verdictOn(tx: Transaction, term: Term, command: Command): Verdict {
     const verdict = tx.by?.follow === undefined ? byRule() : applyFollowed(tx, tx.by.follow, command, byRule);
     addCatalogueImages(tx);
     settleStreams(tx);
+    settlePending(tx);
     settleDevices(tx, command.type === 'vmRemoved');
     return verdict;
   };

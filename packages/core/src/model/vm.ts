@@ -25,7 +25,7 @@ import { backupIdSchema, vmBackupsSchema } from './vm-backups.ts';
 import { hardwareRevisionSchema, vmIoSchema } from './vm-io.ts';
 import { vmNameSchema } from './vm-name.ts';
 import { flakeSourceSchema, inlineSourceSchema, portSchema, VOLUMES_MAX, type Volume } from './vm-source.ts';
-import { vmVolumeSchema, volumeTransferSchema } from './volume.ts';
+import { snapshotIdSchema, vmVolumeSchema, volumeTransferSchema, volumeUidSchema } from './volume.ts';
 
 export * from './vm-source.ts';
 
@@ -367,6 +367,19 @@ export const vmSchema = z.strictObject({
   /** Why it got its last host, or why it is pending; absent when decided before decisions were recorded. */
   decision: decisionSchema.optional(),
   status: vmStatusSchema,
+  /** An update that waits. Only the values of `fields` count, such as `source.forwards`; see `pending.ts`. */
+  pending: z.strictObject({ spec: vmSpecSchema, fields: z.array(z.string().max(64)).min(1) }).optional(),
+  /** Set while its host adds its guest to the fencing watchdog, or removes it; see `machine/pending/fence.ts`. */
+  fenceChange: z.strictObject({ index: z.int().min(1), isWatched: z.literal(true).optional() }).optional(),
+  /** Set while it shuts down for the restore of a snapshot, under this epoch. It starts again afterwards. */
+  stoppedForRestore: z
+    .strictObject({
+      epoch: z.int().min(1),
+      snapshot: snapshotIdSchema,
+      volume: volumeUidSchema.optional(),
+      withBuild: z.literal(true).optional(),
+    })
+    .optional(),
   /** The build that it should run; absent while that is the first one. */
   revision: revisionSchema.optional(),
   /** Set while a confined host makes a new build. */
@@ -468,6 +481,11 @@ const NO_VOLUMES: NonNullable<Vm['volumes']> = [];
 /** Whether it may run only while its host holds a lease. */
 export function isFenced(spec: VmSpec): boolean {
   return vmFailover(spec) === 'restart';
+}
+
+/** Whether its host keeps it under the fencing watchdog. That begins before it may fail over. */
+export function isWatched({ spec, fenceChange }: Vm): boolean {
+  return isFenced(spec) || fenceChange?.isWatched === true;
 }
 
 /** The priority of a VM, which decides whom it may preempt. */

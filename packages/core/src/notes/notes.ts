@@ -4,6 +4,7 @@ import type { Declarable } from '../machine/collection/members.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Note } from '../model/note.ts';
+import { wantedSpec } from '../model/pending.ts';
 import type { Vm } from '../model/vm.ts';
 import type { VmSet } from '../model/vm-set.ts';
 import { newGapNotes } from './backup-gaps.ts';
@@ -14,6 +15,7 @@ import { networkNotes } from './network.ts';
 import { newMemberNotes, newVmNotes } from './new-vm.ts';
 import { newsAmong } from './once.ts';
 import { fixedFlakeNotes } from './own-flake.ts';
+import { afterPending, pendingNotes } from './pending.ts';
 import { projectNotes } from './project.ts';
 import { replacedNetworkLists } from './replaced-lists.ts';
 import { changedSpecNotes } from './spec.ts';
@@ -48,8 +50,14 @@ export function notesOn(
 
 function notesOfKind(state: ClusterState, before: Declarable | undefined, after: Declarable, rebuild: boolean): Note[] {
   switch (after.kind) {
-    case 'vm':
-      return guestNotes(state, before?.kind === 'vm' ? before : undefined, after, rebuild);
+    case 'vm': {
+      if (before?.kind !== 'vm') return guestNotes(state, undefined, after, rebuild);
+      const earlier = before.pending === undefined ? before : { ...before, spec: wantedSpec(before) };
+      return [
+        ...pendingNotes(state, before, after),
+        ...guestNotes(state, earlier, afterPending(state, after), rebuild),
+      ];
+    }
     case 'vmset': {
       const set = before?.kind === 'vmset' ? before : undefined;
       const asked = { ...after, template: specOf(after) };

@@ -18,6 +18,7 @@ import { bootOf, type Vm, type VmSpec, vmFailover, vmVolumes } from '../model/vm
 import { isMember, memberName, memberSpec, templateRevision, type VmSet } from '../model/vm-set.ts';
 import type { VmVolume } from '../model/volume.ts';
 import { followedRollbackNotes } from './followed.ts';
+import { pendingNotes } from './pending.ts';
 import { endedProtections } from './protections.ts';
 import { replacedVmLists } from './replaced-lists.ts';
 import { startOrderNotes } from './start-order.ts';
@@ -98,7 +99,7 @@ function keptFailover(before: Vm | VmSet, spec: VmSpec): Note[] {
   if (before.kind === 'vm' && before.assignment === null) return [];
   const kept = vmFailover(spec);
   if (old.failover !== undefined || kept !== vmFailover(old) || kept === vmFailover(others)) return [];
-  const message = `${before.name} keeps --failover ${failover}, which cannot change while it has a host`;
+  const message = `${before.name} keeps --failover ${failover}, although its new settings have another default`;
   return [{ code: 'FailoverKept', message }];
 }
 
@@ -208,9 +209,9 @@ export function returningKeyNotes(name: string, present: VmSpec | undefined, ear
   return [{ code: 'KeysReturn', message }];
 }
 
-/** What else changes when a VM or a set goes back to an earlier build. `state` has the change. */
-export function rollbackNotes(state: ClusterState, before: Vm | VmSet | undefined): Note[] {
-  const after = before && state.table(before.kind).get(before.name);
+/** What else changes when a VM or a set goes back to an earlier build. `state` has the change, unless it is `coming`. */
+export function rollbackNotes(state: ClusterState, before: Vm | VmSet | undefined, coming?: Vm): Note[] {
+  const after = before && (coming ?? state.table(before.kind).get(before.name));
   if (before === undefined || after === undefined) return [];
   const old = specOf(before);
   const next = specOf(after);
@@ -218,6 +219,7 @@ export function rollbackNotes(state: ClusterState, before: Vm | VmSet | undefine
     ...returningKeyNotes(after.name, old, next),
     ...protectionNotes(state, before, after),
     ...followedRollbackNotes(state, after),
+    ...(after.kind === 'vm' ? pendingNotes(state, after, after) : []),
   ];
   if (after.kind === 'vm' && (after.volumesGeneration ?? 0) > before.generation) {
     const message = `${after.name} rolls back to the system of generation ${after.revision?.restores}, and keeps its present volumes: only \`n3xctl volume attach|detach\` changes those`;

@@ -86,6 +86,8 @@ export interface DriverVm {
   readonly keyChange?: Keyed['keyChange'];
   /** Whether its guest must stop executing when the host's fencing watchdog fires. */
   readonly fenced: boolean;
+  /** Set while `fenced` may change for a guest that runs. {@link ObservedVm.fenceIndex} confirms it. */
+  readonly fenceIndex?: number;
   /** With `fenced`: the switch freezes its process, and does not kill it. Only {@link DriverPort.watch} gives it. */
   readonly freezes?: true;
   /** With `freezes`: it runs on for this many ms after the switch has fired. */
@@ -251,6 +253,8 @@ export interface ObservedVm {
   readonly killed?: Killed;
   /** The fencing watchdog has frozen its process. Only {@link DriverPort.thaw} lets it go on. */
   readonly frozen?: true;
+  /** The `fenceIndex` of the watched VM, once the watchdog treats its process as `fenced` says. A frozen one stays fenced. */
+  readonly fenceIndex?: number;
   /** When its process was last thawed, or went on after a `runState`, as far as this run of the daemon knows. */
   readonly thawedAtMs?: number;
   /** The fencing watchdog ended the last process, as the switch itself has noted. Nothing has been started since. */

@@ -1,7 +1,7 @@
 /**
  * The fencing watchdog of one host. Once an armed deadline passes, no guest of a fenced VM executes on this host, even
  * if the daemon was killed, stopped or hangs. It freezes the VMs that the driver has listed for that, and kills the rest.
- * A process belongs to a fenced VM if its `DriverVm` said so when it was started.
+ * A process belongs to a fenced VM if its `DriverVm` said so when it was started, or when it was last watched.
  */
 export interface FencePort {
   /**

@@ -88,8 +88,8 @@ export const MIRROR_MUTATIONS: readonly Mutation[] = [
   ),
   bug('mirrored-guest-unfenced', 'a guest on a mirror runs on without a lease', CEPH, {
     file: 'host/vm/want',
-    find: 'fenced: isFenced(spec)',
-    replace: 'fenced: isFenced(spec) && !volumes[0]?.mirror',
+    find: 'fenced: isWatched(vm)',
+    replace: 'fenced: isWatched(vm) && !volumes[0]?.mirror',
   }),
   bug('takeover-within-lease', 'a mirror is taken from a silent host within its lease', DRBD, {
     find: 'const endsMs = this.endsMs(state, id);\n      if (restarting',

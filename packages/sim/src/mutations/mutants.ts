@@ -35,6 +35,7 @@ import { OTHERS_MUTATIONS } from './others.ts';
 import { OUTAGE_MUTATIONS } from './outages.ts';
 import { OVERLOAD_MUTATIONS } from './overload.ts';
 import { OWN_DATA_MUTATIONS } from './own-data.ts';
+import { PENDING_MUTATIONS } from './pending.ts';
 import { POOL_MOVE_MUTATIONS } from './pool-moves.ts';
 import { POOL_MUTATIONS } from './pools.ts';
 import { PROJECT_MUTATIONS } from './projects.ts';
@@ -120,6 +121,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...CLONE_MUTATIONS,
   ...START_ORDER_MUTATIONS,
   ...SWITCH_MUTATIONS,
+  ...PENDING_MUTATIONS,
   ...FOLLOW_MUTATIONS,
   ...OWN_DATA_MUTATIONS,
 ];

@@ -172,6 +172,8 @@ export interface Workload {
   readonly live?: true;
   /** Whether guests switch in place. */
   readonly switches?: true;
+  /** Whether users ask for changes that wait, turn failovers on and off, and restore VMs that run. */
+  readonly pending?: true;
   /** Adds images, and VMs that need them. */
   readonly images?: true;
   /** Hosts have mirrored pools. Adds users who keep VMs on these engines. */

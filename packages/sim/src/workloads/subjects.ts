@@ -19,6 +19,7 @@ import { MirrorParts } from './mirrors.ts';
 import { NotificationParts } from './notifications.ts';
 import { OwnDataParts } from './own-data.ts';
 import type { Parts } from './parts.ts';
+import { PendingParts } from './pending.ts';
 import { poolMoveParts } from './pool-moves.ts';
 import { relayParts } from './relays.ts';
 import { RemovalParts } from './removals.ts';
@@ -50,6 +51,7 @@ export function partsOf(
   if (workload.poolMoves) parts.push(poolMoveParts(world, state, random.fork('pool moves')));
   if (workload.live) parts.push(new LiveParts(world, random.fork('live'), workload.mirrors));
   if (workload.switches) parts.push(new SwitchParts(world, random.fork('switches')));
+  if (workload.pending) parts.push(new PendingParts(world, random.fork('pending')));
   if (workload.images) parts.push(new ImageParts(world, random.fork('images'), !workload.casualties));
   const mirrored = workload.mirrors && new MirrorParts(world, state, random, workload, trustsLeases);
   if (mirrored) parts.push(mirrored);

@@ -511,6 +511,16 @@ const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
     switches: true,
     next: vmRead,
   },
+  pending: {
+    name: 'pending',
+    summary: 'changes that wait for the next start, and failovers that are turned on and off, between live migrations',
+    clients: 1,
+    pauseMs: 3_000,
+    membership: false,
+    live: true,
+    pending: true,
+    next: vmRead,
+  },
   protected: {
     name: 'protected',
     summary: 'VMs that are protected while users try to delete them and their data',

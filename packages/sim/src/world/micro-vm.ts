@@ -40,8 +40,10 @@ export interface MicroVm {
   keys?: ObservedKeys | undefined;
   process: { readonly pid: number; readonly startedAtMs: number } | undefined;
   ready: boolean;
-  /** Whether its process was started under a lease. */
+  /** Whether the fencing watchdog has its process on its list. */
   fenced: boolean;
+  /** The step of a change of that list which the last poll has carried out. */
+  fenceIndex?: number | undefined;
   /** Whether the fencing watchdog freezes that process, and does not kill it. */
   freezes: boolean;
   /** Time in ms that it runs on after the switch has fired. */
@@ -153,6 +155,7 @@ export function observedOf(vm: MicroVm): ObservedVm {
     ...(lastExit === undefined ? {} : { lastExit }),
     ...(still && { runState: still.runState }),
     ...(vm.frozen ? { frozen: true } : {}),
+    ...(vm.fenceIndex !== undefined && process && { fenceIndex: vm.fenceIndex }),
     ...(vm.thawedAtMs === undefined ? {} : { thawedAtMs: vm.thawedAtMs }),
     ...(vm.leaseLost && process === undefined ? { leaseLost: true } : {}),
   };

@@ -325,7 +325,7 @@ export class SimulatedDriver {
       },
       thaw: (name, untilMs) => this.#time.after(this.#slowed(this.#care.below(100)), () => this.#thaw(name, untilMs)),
       watch: (vms) => {
-        for (const { vm } of vms) this.#list(vm);
+        for (const { vm } of vms) if (vm.fenceIndex === undefined) this.#list(vm);
         this.#watched = vms;
       },
       keepSources: () => undefined,
@@ -372,7 +372,20 @@ export class SimulatedDriver {
     this.#time.after(isStalled ? OVERDUE_POLL_MS : POLL_MS, () => this.#inspect(incarnation));
   }
 
+  /** Only a poll puts a running guest on the list of the watchdog, or takes it off. A frozen one stays. */
+  #changeFences(): void {
+    for (const { vm: wanted } of this.#watched) {
+      const vm = this.#vms.get(wanted.name);
+      if (vm?.uid !== wanted.uid || vm.process === undefined || (vm.frozen && !wanted.fenced)) continue;
+      vm.fenceIndex = wanted.fenceIndex;
+      if (wanted.fenceIndex === undefined) continue;
+      vm.fenced = wanted.fenced;
+      this.#list(wanted);
+    }
+  }
+
   #tell(): void {
+    if (this.#listener !== undefined) this.#changeFences();
     this.#listener?.observed([...this.#vms.values()].map(observedOf));
   }
 
@@ -509,6 +522,7 @@ export class SimulatedDriver {
     if (volumes?.some(({ mirror }) => mirror !== undefined && !this.#machine.disks.mirrors?.isOpen(mirror, epoch)))
       return refusal('VolumeMissing', `a mirror of ${name} is not open for epoch ${epoch}`);
     vm.fenced = fenced;
+    vm.fenceIndex = undefined;
     vm.cdroms = cdroms;
     vm.volumes = volumes ?? [];
     bootWithKeys(vm, wanted);

@@ -46,7 +46,9 @@ export function updateReport(
   const after = before && state.table(before.kind).get(before.name);
   if (before === undefined || after === undefined) return noteFields(ofCheck);
   const notes = [...notesOn(state, before, after, rebuild), ...ofCheck];
-  if (call.dryRun === undefined) return noteFields(notes);
+  const effects = effectNotes(before, after, rebuild);
+  if (call.dryRun === undefined)
+    return noteFields([...effects.filter(({ code }) => code === 'GuestRestarts'), ...notes]);
   const fields = differences(declarationOf(before), declarationOf(after));
-  return { fields, ...noteFields([...effectNotes(before, after, rebuild), ...notes]) };
+  return { fields, ...noteFields([...effects, ...notes]) };
 }

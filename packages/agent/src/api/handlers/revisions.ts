@@ -18,7 +18,7 @@ import { checkVmRequest } from './vm-request.ts';
 /** `POST /v1/vms/:name/spec` */
 async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>> {
   const { name } = call.params;
-  const { spec, rebuild, ifGeneration } = call.body;
+  const { spec, rebuild, when, ifGeneration } = call.body;
   const before = (await stateBefore(call)).vm(name);
   if (rebuild && before !== undefined) refuseSameBuild(before, spec);
   // Like a stopped VM, an unknown one needs no host. The command refuses it.
@@ -28,12 +28,13 @@ async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>
     name,
     spec,
     rebuild,
+    ...(when === undefined ? {} : { when }),
     ...condition(call),
     ...(ifGeneration === undefined ? {} : { ifGeneration }),
   });
   return {
     ...(await changedVm(call, call.params.name, { changed, index })),
-    ...(changed && updateReport(call, before, rebuild, doubts)),
+    ...((changed || before?.pending) && updateReport(call, before, rebuild && changed, doubts)),
   };
 }
 

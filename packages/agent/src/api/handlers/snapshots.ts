@@ -5,16 +5,19 @@ import type { RouteQuery, RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
 import type { Command } from '@n3x/core/machine/command';
+import { inForce } from '@n3x/core/machine/in-force';
 import { snapshotsOf } from '@n3x/core/machine/snapshot/find';
 import { newestReplica } from '@n3x/core/machine/snapshot/replicas';
 import { restoresWhole } from '@n3x/core/machine/snapshot/restore';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { noteFields } from '@n3x/core/model/note';
 import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { snapshotGapNotes } from '@n3x/core/notes/backup-gaps';
 import { endedSince } from '@n3x/core/notes/protections';
+import { laterVolumeNotes, rolledBackFor, stopNotes } from '@n3x/core/notes/restore';
 import { rollbackNotes } from '@n3x/core/notes/vm-change';
 import type { Caller } from '../../access/caller.ts';
 import { replacedViews, snapshotsOfVm, snapshotView } from '../../views/snapshot-view.ts';
@@ -123,6 +126,13 @@ async function snapshotVm(call: Call<'snapshotVm'>): Promise<RouteResult<'snapsh
   return { ...answer, ...noteFields(snapshotGapNotes(knownVm(call.stateNow(), name))) };
 }
 
+/** Only a VM that runs needs the rights to stop and start it. Until all hosts are upgraded, its refusal says how to stop it. */
+function restartOf(state: ClusterState, vm: Vm | undefined, isAsked = false): { restart?: true } {
+  // A retry must repeat the command of its first attempt.
+  const runs = vm?.power === 'running' || vm?.stoppedForRestore !== undefined;
+  return isAsked && runs && inForce(state, 8) ? { restart: true } : {};
+}
+
 /** `POST /v1/volumes/:ref/restore` */
 async function restoreVolume(call: Call<'restoreVolume'>): Promise<RouteResult<'restoreVolume'>> {
   const { caller, params, body } = call;
@@ -133,16 +143,20 @@ async function restoreVolume(call: Call<'restoreVolume'>): Promise<RouteResult<'
     ? body.snapshot
     : findSnapshot(before, caller, body.snapshot, { volume: params.ref }).id;
   const as = body.as === undefined ? {} : { as: body.as };
-  const result = await call.command({ type: 'volumeRestore', uid, snapshot, ...as });
+  const restart = restartOf(before, volumeOf(before, uid)?.vm, body.restart && body.as === undefined);
+  const result = await call.command({ type: 'volumeRestore', uid, snapshot, ...as, ...restart });
   const state = await call.stateAt(result.index);
+  const stopping = state.vm(String(result.values?.['stops']));
+  if (result.values?.['stops'] !== undefined && stopping !== undefined)
+    return { ...changedVolume(state, uid, result), replaced: [], stopping: vmView(state, stopping) };
   const replaced = body.as === undefined ? replacedViews(state, (volume) => volume.uid === uid) : [];
   return { ...changedVolume(state, String(result.values?.['uid']), result), replaced };
 }
 
-/** The newest snapshot that a user took of all volumes that the VM has now. */
-function newestOfAll(snapshots: readonly Snapshot[], vm: Vm): Snapshot {
+/** The newest snapshot that a user took of all volumes that the VM had then. */
+function newestOfAll(state: ClusterState, snapshots: readonly Snapshot[], vm: Vm): Snapshot {
   const found = snapshots.findLast(
-    (one) => one.purpose === 'user' && one.moment !== undefined && restoresWhole(one, vm),
+    (one) => one.purpose === 'user' && one.moment !== undefined && restoresWhole(state, one, vm),
   );
   if (found !== undefined) return found;
   if (vmVolumes(vm).length === 0)
@@ -172,10 +186,21 @@ async function restoreVm(call: Call<'restoreVm'>): Promise<RouteResult<'restoreV
   const state = await call.stateFor('linearizable');
   const vm = knownVm(state, name);
   const own = snapshotsOfVm(state, vm).filter((one) => call.caller.seesIn('snapshot', projectOf(one.vm)));
-  const snapshot = ref === undefined ? newestOfAll(own, vm) : pick(own, ref, { vm: name });
+  const snapshot = ref === undefined ? newestOfAll(state, own, vm) : pick(own, ref, { vm: name });
   const command = { type: 'vmRestore', name, snapshot: snapshot.id, ...(withBuild ? { withBuild } : {}) } as const;
-  const { answer } = await replaceVolumes(call, vm, snapshot, command);
-  return { ...answer, ...noteFields([...rollbackNotes(call.stateNow(), vm), ...snapshotGapNotes(vm)]) };
+  const { answer } = await replaceVolumes(call, vm, snapshot, {
+    ...command,
+    ...restartOf(state, vm, call.body.restart),
+  });
+  const stops = stopNotes(call.stateNow().vm(name));
+  const coming = stops.length > 0 && withBuild ? rolledBackFor(state, vm, snapshot) : undefined;
+  const notes = [
+    ...stops,
+    ...rollbackNotes(call.stateNow(), vm, coming),
+    ...laterVolumeNotes(vm, snapshot),
+    ...snapshotGapNotes(vm),
+  ];
+  return { ...answer, ...noteFields(notes) };
 }
 
 function noReplica({ name, volumes, replication }: Vm): N3xError {

@@ -11,6 +11,7 @@ import type { Vm } from '@n3x/core/model/vm';
 import { leftDataNotes } from '@n3x/core/notes/data-places';
 import { newVmNotes, whyNeverLive } from '@n3x/core/notes/new-vm';
 import { repeatedOf } from '@n3x/core/notes/once';
+import { pendingNotes } from '@n3x/core/notes/pending';
 import { specNotes } from '@n3x/core/notes/spec';
 import { deletionNotes } from '@n3x/core/notes/successors';
 import { liveTargets } from '../../views/live-targets.ts';
@@ -104,7 +105,13 @@ function forceOf({ query }: Call<'stopVm'> | Call<'restartVm'>): { force?: true 
 type ChangeCall = Call<'startVm'> | Call<'stopVm'> | Call<'restartVm'> | Call<'protectVm'> | Call<'unprotectVm'>;
 
 async function change(call: ChangeCall, command: Command): Promise<RouteResult<'startVm'>> {
-  return await changedVm(call, call.params.name, await call.command(command));
+  const { name } = call.params;
+  const before = call.backend.state()?.vm(name);
+  const answer = await changedVm(call, name, await call.command(command));
+  const after = before?.pending && call.backend.state()?.vm(name);
+  const isAboutPower = command.type === 'vmSetPower' || command.type === 'vmRestart';
+  if (!before || !after || !isAboutPower) return answer;
+  return { ...answer, ...noteFields(pendingNotes(call.stateNow(), before, after)) };
 }
 
 /** Handlers for VMs, by operation id. */

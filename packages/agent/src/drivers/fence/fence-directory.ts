@@ -314,10 +314,15 @@ export class FenceDirectory {
     await this.#note(name, 'kill', [process]);
   }
 
+  /** Whether this very process is registered for `name`. */
+  knowsProcess(name: string, { pid, startTicks }: ListedProcess): boolean {
+    return this.#listed.get(join('processes', name)) === `${pid} ${startTicks}`;
+  }
+
   async unlistProcess(name: string): Promise<void> {
-    await this.keepFreezing(name, undefined);
     await this.#unlist('processes', name);
     await discard(this.#noteOf(name));
+    await this.keepFreezing(name, undefined);
   }
 
   /**

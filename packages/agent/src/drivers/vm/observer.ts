@@ -67,7 +67,7 @@ interface Probed {
 interface Inspection {
   readonly claim: Claim;
   readonly process: RunningProcess | undefined;
-  readonly live: Pick<ObservedVm, 'bootState' | 'transfer' | 'emulated'>;
+  readonly live: Pick<ObservedVm, 'bootState' | 'transfer' | 'emulated' | 'fenceIndex'>;
 }
 
 /** Watches the VMs of a host. */
@@ -251,8 +251,8 @@ export class Observer {
     if (isTended) await supervisor.tend(name);
     // The check itself may have found that a run has ended.
     if (process !== undefined || claim.marker.run !== null) claim = await layout.claim(name);
-    if (process !== undefined && claim.kind === 'managed') await this.#keepFenced(name, claim.marker);
-    return { claim, process, live };
+    const fenceIndex = process && claim.kind === 'managed' && (await this.#keepFenced(name, claim.marker, process.pid));
+    return { claim, process, live: fenceIndex ? { ...live, fenceIndex } : live };
   }
 
   /** After a reboot within its process, a guest has to get ready again. */
@@ -323,20 +323,26 @@ export class Observer {
     void this.#stalled.ask(pid, () => this.#options.agents?.notePause({ name, pid }, false));
   }
 
-  /** The VM's registration with the fencing watchdog may have been removed along with its directory. */
-  async #keepFenced(name: string, marker: Marker): Promise<void> {
+  /** The VM's registration with the fencing watchdog may have been removed along with its directory. Returns what it confirms. */
+  async #keepFenced(name: string, marker: Marker, pid: number): Promise<number | undefined> {
     const vm = this.#watched.get(name);
-    if (vm === undefined || vm.uid !== marker.uid) return;
+    if (vm === undefined || vm.uid !== marker.uid) return undefined;
+    const isChanging = vm.fenceIndex !== undefined;
     try {
-      await this.#options.supervisorOf(marker).keepFenced(name, marker, {
+      // Only a listed guest can be thawed.
+      if (isChanging && !vm.fenced && (await this.#options.frozen.poll(name, pid))) return undefined;
+      const rules = {
         fenced: vm.fenced,
         stopSeconds: vm.spec.stopTimeoutSeconds,
         freezes: vm.freezes === true,
         graceMs: vm.graceMs ?? 0,
         notified: vm.spec.readiness.type === 'notify',
-      });
+      };
+      const isKept = await this.#options.supervisorOf(marker).keepFenced(name, marker, rules, isChanging);
+      return isKept ? vm.fenceIndex : undefined;
     } catch (error) {
       this.#options.onError(error);
+      return undefined;
     }
   }
 

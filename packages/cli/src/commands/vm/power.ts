@@ -65,13 +65,16 @@ async function change(context: Context, verb: Power, names: readonly string[], o
   await forEachVm(context, sorted, async (name) => {
     const found = await changeEither(context, verb, name, deadlines.request, options);
     const { changed, index } = 'set' in found ? found.set : found.vm;
+    if ('vm' in found) context.warn(found.vm.notes ?? []);
     const done = !changed ? 'unchanged' : waits ? DONE[verb] : `${verb} requested`;
     return async () => {
       if ('set' in found) {
         const set = waits ? await waitForSet(context, found.set.set, deadlines.whole) : found.set.set;
         return { name, value: { set, changed, index }, text: setLine(set, done) };
       }
-      const wait = { goal: GOALS[verb], vm: found.vm.vm, deadline: deadlines.whole };
+      // Pending changes have become an update, which may roll back.
+      const isUpdate = verb !== 'stop' && found.vm.vm.revision?.index === index;
+      const wait = { goal: isUpdate ? 'updated' : GOALS[verb], vm: found.vm.vm, deadline: deadlines.whole };
       const vm = waits ? await waitForVm(context, wait) : found.vm.vm;
       return { name, value: { vm, changed, index }, text: vmLine(vm, done) };
     };

@@ -27,6 +27,12 @@ async function askGuest(context: Context, vm: VmView, deadline: Deadline): Promi
   }
 }
 
+/** The lines about pending changes need the code of all flags, which most VMs do without. */
+async function withWaiting<T extends VmView>(vm: T): Promise<T & { waiting?: string[] }> {
+  if (vm.pending === undefined) return vm;
+  return { ...vm, waiting: (await import('../../sdk/requests/pending.ts')).pendingLines(vm) };
+}
+
 /** `vm show NAME`: a VM or a set. */
 export async function show(context: Context, [name = '']: readonly string[]): Promise<void> {
   const deadline = context.requestDeadline();
@@ -40,7 +46,8 @@ export async function show(context: Context, [name = '']: readonly string[]): Pr
       return await showSet(context, item, mark);
     }
     const { item, mark } = findStale('vm', name, vms);
-    const text = () => vmDetails(item, context.paint, Date.now(), wide);
+    const shown = await withWaiting(item);
+    const text = () => vmDetails(shown, context.paint, Date.now(), wide);
     return context.show({ ...item, ...mark }, { names: [name], text, mark });
   }
   const found = await findEither(context, name, deadline);
@@ -49,5 +56,6 @@ export async function show(context: Context, [name = '']: readonly string[]): Pr
   if ('set' in found) return await showSet(context, { ...found.set, ...(follow && { follow }) });
   const guest = await askGuest(context, found.vm, deadline);
   const vm = { ...found.vm, ...(guest && { guest }), ...(follow && { follow }) };
-  await context.show(vm, { names: [vm.name], text: () => vmDetails(vm, context.paint, Date.now(), wide) });
+  const shown = await withWaiting(vm);
+  await context.show(vm, { names: [vm.name], text: () => vmDetails(shown, context.paint, Date.now(), wide) });
 }

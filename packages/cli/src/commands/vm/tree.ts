@@ -15,6 +15,7 @@ import { addScreen } from '../ui/tree.ts';
 import { QUIESCE, SNAPSHOT_TAKEN } from '../volume/snapshot-tree.ts';
 import { withVmFlags } from './spec-flags.ts';
 
+const AT_NEXT_START = ['--at-next-start', 'do not restart the guest: changes that need it stay pending'] as const;
 const VM = ['<vm>', 'name of the VM'] as const;
 const VMS = ['<vm...>', 'names of the VMs'] as const;
 const VM_OR_SET = ['<vm>', 'name of the VM or set'] as const;
@@ -175,11 +176,12 @@ function addChanges(add: AddVerb): void {
       means: 'set',
       work: READY,
       common:
-        '--vcpu --memory --iso --add-net --add-forward --add-label --host --max-loss --rebuild --dry-run --wait'.split(
+        '--vcpu --memory --iso --add-net --add-forward --add-label --host --max-loss --at-next-start --rebuild --dry-run --wait'.split(
           ' ',
         ),
       examples: [
         'n3xctl vm update web --memory 2G --wait',
+        'n3xctl vm update db --memory 8G --at-next-start',
         'n3xctl vm update app --after db --after dns',
         'n3xctl vm update web --add-label env=test --remove-label old --add-forward 443',
         'n3xctl vm update web --host any --forward none',
@@ -196,6 +198,7 @@ the other labels. Such a pair also exists for --module and for each repeatable o
     })
       .argument(...VM_OR_SET)
       .addOption(new Option('--dry-run', 'show the change and its consequences, and change nothing').conflicts('wait'))
+      .addOption(new Option(...AT_NEXT_START).conflicts('rebuild'))
       .option('--rebuild', 'build again, for a flake that has changed'),
     'update',
   )
@@ -209,7 +212,18 @@ the other labels. Such a pair also exists for --module and for each repeatable o
     work: READY,
     examples: ['n3xctl vm edit web'],
     load: async () => (await import('./update.ts')).edit,
-  }).argument(...VM_OR_SET);
+  })
+    .argument(...VM_OR_SET)
+    .option(...AT_NEXT_START);
+  add({
+    name: 'revert',
+    description: 'drop pending changes of a VM',
+    examples: ['n3xctl vm revert db', 'n3xctl vm revert db memory'],
+    notes: '"n3xctl vm show" lists the pending changes. The guest keeps running.',
+    load: async () => (await import('./update.ts')).revert,
+  })
+    .argument(...VM)
+    .argument('[change...]', 'such as memory or ports (default: all)');
   add({
     name: 'shape',
     description: 'give the links of a VM the delay, loss and bandwidth of a profile',
@@ -226,8 +240,8 @@ the other labels. Such a pair also exists for --module and for each repeatable o
     destructive: true,
     work: READY,
     examples: ['n3xctl vm rollback web --wait', 'n3xctl vm rollback web --to 3', 'n3xctl vm rollback web --with-data'],
-    notes: `With a snapshot or --with-data, a stopped VM rolls back to the data and the build of a snapshot from "n3xctl snapshot create".
-Its present volumes are kept, detached.`,
+    notes: `With a snapshot or --with-data, the VM rolls back to the data and the build of a snapshot from "n3xctl snapshot create".
+If it runs, it shuts down for that and starts again. Its present volumes are kept, detached.`,
     load: async () => (await import('./rollback.ts')).rollback,
   })
     .argument(...VM_OR_SET)

@@ -1,8 +1,10 @@
 /** The verbs that change what a VM or a set is. */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { FENCE_FIELDS } from '@n3x/core/model/pending';
 import type { Context } from '../../invocation/context.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
@@ -13,11 +15,11 @@ import { checkedSpec, type VmFlags } from '../../sdk/requests/vm-request.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { findEither, showSet, showVm } from '../../verbs/vm-or-set.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
-import { needsRestart, withRestart } from './with-restart.ts';
 
 /** Flags of `vm update`. */
 export interface VmUpdateOptions extends VmFlags, SetFlags {
   readonly rebuild?: true;
+  readonly atNextStart?: true;
   readonly dryRun?: true;
   readonly wait?: boolean;
 }
@@ -29,9 +31,12 @@ interface Change {
   readonly name: string;
   readonly rebuild: boolean;
   readonly waits: boolean;
-  readonly flags: SetFlags & Pick<VmUpdateOptions, 'dryRun'>;
-  /** Makes the new spec from the present one. It is checked afterwards. */
-  readonly make: (before: VmView['spec']) => unknown;
+  readonly flags: SetFlags & Pick<VmUpdateOptions, 'dryRun' | 'atNextStart'>;
+  /** Makes the new spec from the present one, which has the pending changes. It is checked afterwards. */
+  readonly make: (before: VmView['spec'], vm?: VmView) => unknown;
+  /** Set if `make` only applies flags, and so may be called again. */
+  readonly hasFlags?: true;
+  readonly verb?: 'revert';
 }
 
 /** The error for flags of sets on a VM. */
@@ -54,12 +59,43 @@ async function showDryRun(
   await context.show(answer, { names: [name], text: () => `${head}${lines.join('')}nothing was changed\n` });
 }
 
+/** Whether the flags ask again for the value that is pending. Without `--at-next-start`, the user then wants it now. */
+async function repeatsPending({ spec, pending }: VmView, make: Change['make']): Promise<boolean> {
+  const valueIn = (of: unknown, field: string) =>
+    field.split('.').reduce((part, key) => Reflect.get(Object(part), key), of);
+  try {
+    const direct = await checkedSpec(make(spec));
+    const fields = pending?.fields.filter((field) => !FENCE_FIELDS.includes(field)) ?? [];
+    return fields.some((field) => isDeepStrictEqual(valueIn(direct, field), valueIn(pending?.spec, field)));
+  } catch (error) {
+    // For example, they remove a port that is only pending.
+    if (error instanceof UsageError) return false;
+    throw error;
+  }
+}
+
+/** The part of a request that says when a VM gets its changes. */
+async function whenOf(vm: VmView, { flags, make, hasFlags }: Change): Promise<{ when?: 'nextStart' | 'now' }> {
+  if (flags.atNextStart) return vm.power === 'running' ? { when: 'nextStart' } : {};
+  if (vm.pending === undefined || !hasFlags) return {};
+  return (await repeatsPending(vm, make)) ? { when: 'now' } : {};
+}
+
+/** A set tests each change on one VM after the other, so it cannot leave that to their next starts. */
+function cannotWait(name: string): UsageError {
+  return new UsageError(
+    `--at-next-start is for single VMs, and the set ${name} restarts its VMs a few at a time: leave it out, or stop the set first`,
+  );
+}
+
 /** Reads the VM or set, and sends its new spec. */
-async function send(context: Context, { name, rebuild, flags, make }: Change, deadline: Deadline) {
+async function send(context: Context, wish: Change, deadline: Deadline) {
+  const { name, rebuild, flags, make } = wish;
   const limits = setLimits(flags);
   const found = await findEither(context, name, deadline);
-  const present = 'vm' in found ? found.vm.spec : found.set.template;
-  const made = await checkedSpec(await make(present));
+  if (flags.atNextStart && 'set' in found && found.set.power !== 'stopped') throw cannotWait(name);
+  const present = 'vm' in found ? (found.vm.pending ?? found.vm).spec : found.set.template;
+  const made = await checkedSpec(await make(present, 'vm' in found ? found.vm : undefined));
   const asked = 'set' in found ? (await import('../k3s/parts.ts')).keepingK3s(found.set, made) : made;
   const kept = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(present, asked);
   // An n3xd without this dry run refuses the request.
@@ -70,9 +106,14 @@ async function send(context: Context, { name, rebuild, flags, make }: Change, de
       return await context.call('updateSet', { ...request, body });
     }
     if (Object.keys(limits).length > 0) throw notASet(name);
-    return await context.call('updateVm', { ...request, body: { spec, rebuild, ifGeneration: found.vm.generation } });
+    const body = { spec, rebuild, ...(await whenOf(found.vm, wish)), ifGeneration: found.vm.generation };
+    return await context.call('updateVm', { ...request, body });
   };
   return await sendKeeping(asked, kept, ask);
+}
+
+function isPutOff({ pending }: VmView, { flags }: Change): boolean {
+  return flags.atNextStart === true && pending !== undefined;
 }
 
 /** Makes a change, again when somebody else has changed the VM or set meanwhile. */
@@ -82,15 +123,11 @@ async function change(context: Context, asked: Change, attempts: number): Promis
   const until = asked.waits ? deadlines.whole : undefined;
   for (let attempt = 1; ; attempt++) {
     try {
-      const answer = await send(context, asked, deadlines.request).catch((error: unknown) => {
-        // A change with one attempt cannot be made again after the stop.
-        if (!needsRestart(error) || asked.flags.dryRun || attempts === 1) throw error;
-        return withRestart(context, asked.name, () => send(context, asked, context.requestDeadline()));
-      });
+      const answer = await send(context, asked, deadlines.request);
       if (asked.flags.dryRun) return await showDryRun(context, asked.name, answer);
       context.warn(answer.notes ?? []);
       return await ('vm' in answer
-        ? showVm(context, answer, until, 'update')
+        ? showVm(context, answer, until, asked.verb ?? (isPutOff(answer.vm, asked) ? 'putOff' : 'update'))
         : showSet(context, answer, until, 'update'));
     } catch (error) {
       const overtaken =
@@ -110,7 +147,7 @@ export async function update(context: Context, args: readonly string[], options:
   if (files.size > 0) {
     if (options.dryRun) throw new UsageError('--dry-run sends no file: first run `n3xctl image create NAME FILE`');
     const found = await findEither(context, name, context.requestDeadline());
-    const present = 'vm' in found ? found.vm.spec : found.set.template;
+    const present = 'vm' in found ? (found.vm.pending ?? found.vm).spec : found.set.template;
     const { image = '' } = flags;
     const has = present.source.kind === 'inline' && present.source.volumes.some((one) => one.image === image);
     const spec = await checkedSpec(make(present));
@@ -122,16 +159,30 @@ export async function update(context: Context, args: readonly string[], options:
     await images?.uploadFiles(context, name, spec, files);
   }
   const { rebuild, wait } = options;
-  await change(context, { name, rebuild: rebuild === true, waits: wait === true, flags: options, make }, ATTEMPTS);
+  await change(
+    context,
+    { name, rebuild: rebuild === true, waits: wait === true, flags: options, make, hasFlags: true },
+    ATTEMPTS,
+  );
 }
 
 /** `vm edit NAME`: once, since a text that somebody wrote must not be put over a change that they have not seen. */
 export async function edit(
   context: Context,
   [name = '']: readonly string[],
-  options: { readonly wait?: boolean },
+  options: Pick<VmUpdateOptions, 'wait' | 'atNextStart'>,
 ): Promise<void> {
   const { editSpec } = await import('./edit-spec.ts');
   const make = (before: VmView['spec']): unknown => editSpec(context.terminal, name, before);
-  await change(context, { name, rebuild: false, waits: options.wait === true, flags: {}, make }, 1);
+  await change(context, { name, rebuild: false, waits: options.wait === true, flags: options, make }, 1);
+}
+
+/** `vm revert NAME [CHANGE...]`. */
+export async function revert(context: Context, [name = '', ...names]: readonly string[]): Promise<void> {
+  const { revertedSpec } = await import('../../sdk/requests/pending.ts');
+  const make = (_: unknown, vm?: VmView): unknown => {
+    if (vm === undefined) throw new UsageError(`${name} is a set, and only single VMs have pending changes`);
+    return revertedSpec(vm, names);
+  };
+  await change(context, { name, rebuild: false, waits: false, flags: {}, make, verb: 'revert' }, ATTEMPTS);
 }

@@ -1,11 +1,14 @@
 /** The verbs that restore volumes from a snapshot. */
+
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
 import { clockText, replacedNotes } from '../../output/replica-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { findEither, isSet } from '../../verbs/vm-or-set.ts';
-import { waitDeadlines } from '../../wait/vm-wait.ts';
+import { waitForNewVolumes } from '../../wait/restore-wait.ts';
+import { bootedIf, waitDeadlines } from '../../wait/vm-wait.ts';
 import { waitForVolumeWork } from '../../wait/volume-wait.ts';
 import { findSnapshot } from './snapshots.ts';
 
@@ -32,6 +35,16 @@ async function onlyVolume(context: Context, { name, vm, volumes }: SnapshotView)
   return items.find(({ uid, line }) => (line ?? uid) === only.line)?.uid ?? only.uid;
 }
 
+/** An earlier n3xd knows no `restart`. It restores a stopped VM, and says how to stop any other. */
+async function stoppingIfNeeded<T>(send: (restart: { restart?: true }) => Promise<T>): Promise<T> {
+  try {
+    return await send({ restart: true });
+  } catch (error) {
+    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.invalid) throw error;
+    return await send({});
+  }
+}
+
 /** `volume snapshot restore [VOLUME] SNAPSHOT [--as NEW]`. */
 export async function restore(context: Context, args: readonly string[], flags: RestoreFlags): Promise<void> {
   context.refuseStale();
@@ -40,10 +53,16 @@ export async function restore(context: Context, args: readonly string[], flags: 
   const { snapshot, volume: named } = await findSnapshot(context, args);
   const ref = named ?? (await onlyVolume(context, snapshot));
   const body = { snapshot: snapshot.id, ...(flags.as === undefined ? {} : { as: flags.as }) };
-  const answer = await context.call('restoreVolume', { deadline: deadlines.request, params: { ref }, body });
-  const made = answer.volume;
+  const request = { deadline: deadlines.request, params: { ref } };
+  const { stopping, ...first } = await stoppingIfNeeded((restart) =>
+    context.call('restoreVolume', { ...request, body: { ...body, ...restart } }),
+  );
+  if (stopping !== undefined) context.warn([`${stopping.name} shuts down for the restore, and then starts again`]);
+  const done = stopping && waits ? await waitForNewVolumes(context, stopping, first.index, deadlines.whole) : undefined;
+  const answer = { ...first, replaced: done?.replaced ?? first.replaced };
+  const made = done?.vm.volumes?.find(({ name }) => name === first.volume?.name) ?? answer.volume;
   const volume =
-    waits && made !== null ? await waitForVolumeWork(context, 'restoring', made.uid, deadlines.whole) : made;
+    waits && made !== null ? await waitForVolumeWork(context, 'restoring', made.uid, deadlines.whole) : answer.volume;
   const uid = volume?.uid ?? ref;
   const title = volume === null ? uid : `${volume.vm === null ? '' : `${volume.vm}/`}${volume.name} (${uid})`;
   const text = () => `volume ${title}: ${waits ? 'restored' : 'restore requested'} ${fromText(snapshot)}\n`;
@@ -59,9 +78,10 @@ export async function restore(context: Context, args: readonly string[], flags: 
 export interface RestoreVmFlags {
   readonly snapshot?: string;
   readonly keepBuild?: true;
+  readonly wait?: boolean;
 }
 
-/** `vm rollback VM --with-data`. It waits for the volumes. The VM stays stopped. */
+/** `vm rollback VM --with-data`. It waits for the volumes, and with `--wait` for a guest that starts again. */
 export async function restoreVm(context: Context, name: string, flags: RestoreVmFlags, waits = true): Promise<void> {
   const deadlines = waitDeadlines(context, waits);
   if ('set' in (await findEither(context, name, deadlines.request))) throw isSet(name);
@@ -69,11 +89,17 @@ export async function restoreVm(context: Context, name: string, flags: RestoreVm
     withBuild: flags.keepBuild !== true,
     ...(flags.snapshot === undefined ? {} : { snapshot: flags.snapshot }),
   };
-  const answer = await context.call('restoreVm', { deadline: deadlines.request, params: { name }, body });
-  context.warn(answer.notes ?? []);
-  if (!waits) return await context.show(answer, { names: [name], text: () => vmLine(answer.vm, 'restore requested') });
+  const request = { deadline: deadlines.request, params: { name } };
+  const first = await stoppingIfNeeded((restart) =>
+    context.call('restoreVm', { ...request, body: { ...body, ...restart } }),
+  );
+  context.warn(first.notes ?? []);
+  if (!waits) return await context.show(first, { names: [name], text: () => vmLine(first.vm, 'restore requested') });
+  const done = first.vm.stoppedForRestore && (await waitForNewVolumes(context, first.vm, first.index, deadlines.whole));
+  const answer = { ...first, ...done };
   for (const { uid } of answer.vm.volumes ?? []) await waitForVolumeWork(context, 'restoring', uid, deadlines.whole);
-  const vm = await context.call('getVm', { deadline: deadlines.whole, params: { name } });
+  const restored = await context.call('getVm', { deadline: deadlines.whole, params: { name } });
+  const vm = await bootedIf(context, flags.wait, restored);
   const text = () => vmLine(vm, `restored ${fromText(answer.snapshot)}`);
   await context.show({ ...answer, vm }, { names: [name], text });
   for (const note of replacedNotes(answer.replaced, Date.now())) context.tell(note);

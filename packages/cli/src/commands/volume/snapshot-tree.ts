@@ -64,7 +64,8 @@ export function addSnapshots(volume: Command, terminal: Terminal): void {
         'n3xctl volume snapshot restore web-data before-upgrade',
         'n3xctl volume snapshot restore web-data before-upgrade --as old-data',
       ],
-      notes: 'Nothing is overwritten: the present volume is kept, detached. Without --as, its VM must be stopped.',
+      notes:
+        'Nothing is overwritten: the present volume is kept, detached. Without --as, a running VM shuts down and starts again.',
       load: async () => (await import('./restore.ts')).restore,
     }),
   ).option('--as <new>', 'make a new, detached volume with this name, and leave the VM as it is');

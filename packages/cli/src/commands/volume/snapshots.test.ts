@@ -204,9 +204,9 @@ t.test('settings, growth and pools', async (t) => {
   t.match((await ctl('volume pool list')).stdout, /SIZE +ASSIGNED +UNASSIGNED +FREE /);
   t.match((await ctl('host show n1')).stdout, /can do: +xfs: instant snapshots/);
   t.match((await ctl('host show n1')).stdout, /100M assigned, 0M reserved, 924M unassigned of 1G/);
-  t.match((await ctl('vm update web --max-loss 15m')).stderr, /cannot change while it may run: stop it first/);
-  data.stop('web');
   t.match(await ctl('vm update web --max-loss 15m'), { code: 0, stderr: /is frozen while the cluster has no quorum/ });
+  t.equal(data.state.vm('web')?.spec.maxLossSeconds, undefined, 'its host has not confirmed the fence');
+  data.stop('web');
   t.match(data.state.vm('web')?.spec, { maxLossSeconds: 900, failover: 'restart' });
   t.match((await ctl('export')).stdout, /maxLossSeconds: 900/);
   await ctl('vm update web --max-loss off');

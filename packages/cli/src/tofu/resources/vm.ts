@@ -72,6 +72,7 @@ function expected(settings: Settings, actual: Settings): Settings {
     ...settings,
     spec,
     deleteData: undefined,
+    atNextStart: undefined,
     power: settings.power ?? actual.power,
     protected: settings.protected ?? actual.protected,
     volumes: { ...actual.volumes, ...settings.volumes },

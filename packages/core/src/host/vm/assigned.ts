@@ -8,6 +8,7 @@ import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { stoppingFirst } from '../stop-order/rules.ts';
 import { volumeHold } from '../volumes/start-hold.ts';
 import { withCdroms } from './cdroms.ts';
+import { confirmationOf } from './confirmations.ts';
 import { withLack } from './devices.ts';
 import { withKeys } from './keys.ts';
 import { withLateVolumes } from './late-volumes.ts';
@@ -188,6 +189,8 @@ function convergeOnSpec(pass: Pass, vm: Vm, assignment: Assignment, found: Obser
   step = inOrder(pass, vm, found, withUnreadable(pass, vm, step));
   const inUse = found?.process === undefined ? portsInUse(state, vm, assignment, backoff) : undefined;
   if (inUse !== undefined) result.ports.push(inUse);
+  const confirmation = (vm.fenceChange ?? vm.stoppedForRestore) && confirmationOf(input, vm, found);
+  if (confirmation !== undefined) result.confirmed.push(confirmation);
   // The VM will start with other ports, so do not report a failure to the user.
   reportStatus(pass, vm, inUse === undefined ? step.seen : { ...step.seen, phase: 'starting' }, step.gate);
   if (step.action !== undefined) addAction(pass, vm, step.action);

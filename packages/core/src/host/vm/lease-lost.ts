@@ -8,7 +8,7 @@ import { misfitsOfReturn } from '../../machine/placement/return.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { FROZEN, formerEpoch } from '../../model/frozen.ts';
 import { LEASE_LOST } from '../../model/health.ts';
-import { isFenced, type Vm } from '../../model/vm.ts';
+import { isWatched, type Vm } from '../../model/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { Seen } from './seen.ts';
 
@@ -22,12 +22,12 @@ const SHUT_DOWN: Seen = { phase: 'starting', reason: 'HostShutDown', message: 'i
 
 /** Why a VM that is built must not start yet; undefined if its host's lease allows it. */
 export function unleased(
-  { spec, status }: Vm,
+  vm: Vm,
   { leaseLost }: ObservedVm,
   { nowMs, untilMs, problem, isShutDown }: LeaseState,
 ): Seen | undefined {
-  if (isFenced(spec) && isShutDown === true && problem === null) return SHUT_DOWN;
-  const waits = isFenced(spec) && (nowMs >= untilMs || isShutDown === true);
+  if (isWatched(vm) && isShutDown === true && problem === null) return SHUT_DOWN;
+  const waits = isWatched(vm) && (nowMs >= untilMs || isShutDown === true);
   if (waits && problem !== null) {
     return {
       phase: 'failed',
@@ -36,7 +36,7 @@ export function unleased(
     };
   }
   // The cluster still has the pid of the ended process. It gets the reason before a new process starts.
-  const isUnreported = status.pid !== undefined;
+  const isUnreported = vm.status.pid !== undefined;
   if (leaseLost === true && (waits || isUnreported)) return LOST;
   if (!waits) return undefined;
   return { phase: 'starting', reason: 'WaitsForLease', message: 'its host asks the leader for a lease' };

@@ -1,4 +1,5 @@
 /** One pass of the reconciler of VMs: its input, its result, and the functions that add to the result. */
+
 import type { Command } from '../../machine/command.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { VmReport } from '../../machine/vm/commands.ts';
@@ -16,6 +17,7 @@ import { snapshotHold } from '../snapshots/reconcile.ts';
 import { type LostChanges, lostChanges } from '../volumes/guest-volumes.ts';
 import { inUseHold, type VolumeHold, type VolumeView, volumeHold } from '../volumes/start-hold.ts';
 import type { TrialResult } from './build-trial.ts';
+import type { Confirmation } from './confirmations.ts';
 import { deviceHold, withDevices } from './devices.ts';
 import { type CpuHost, cpuHold, withCpu } from './guest-cpu.ts';
 import type { LiveReport, LiveStep } from './live.ts';
@@ -72,6 +74,8 @@ export interface Reconciliation {
   readonly live: readonly LiveReport[];
   /** VMs that need other host ports, because other programs use theirs. */
   readonly ports: readonly VmPortsInUse[];
+  /** Steps that the log waits for: a changed fence, or a stop for a restore. */
+  readonly confirmed: readonly Confirmation[];
   /** Sources that the log must name before a build begins. */
   readonly sources: readonly SourcesCommand[];
   /** VMs whose current build must be cancelled, because nobody needs it any more. */
@@ -132,6 +136,7 @@ export function beginPass(input: ReconcileInput): Pass {
     live: [],
     back: [],
     ports: [],
+    confirmed: [],
     sources: [],
     unwanted: [],
     startWaits: [],

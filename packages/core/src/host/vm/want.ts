@@ -6,7 +6,7 @@ import { restartOf } from '../../model/care.ts';
 import type { Halt } from '../../model/health.ts';
 import { awaitsImages } from '../../model/image-uses.ts';
 import { CRASHED, EMERGENCY_MODE, IO_ERROR, isCrash, POWERED_OFF, standstillOf } from '../../model/run-state.ts';
-import { buildGeneration, isFenced, isHalted, type Vm, type VmStatus, vmVolumes } from '../../model/vm.ts';
+import { buildGeneration, isHalted, isWatched, type Vm, type VmStatus, vmVolumes } from '../../model/vm.ts';
 import { awaitsLookup, ownPins } from '../../model/vm-pins.ts';
 import { TRANSFERRING } from '../../model/volume.ts';
 import { restoresOutdated, wantedBuild } from '../../model/wanted-build.ts';
@@ -77,7 +77,8 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
     generation,
     spec,
     allocation,
-    fenced: isFenced(spec),
+    fenced: isWatched(vm),
+    ...(vm.fenceChange === undefined ? {} : { fenceIndex: vm.fenceChange.index }),
     rebuilds: revision?.rebuilds ?? 0,
     ...(volumes.length === 0 ? {} : { volumes }),
     ...(restore === undefined

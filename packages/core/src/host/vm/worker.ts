@@ -59,7 +59,8 @@ function leasesOf({ seenAddresses }: Vm): string | undefined {
 function isWatchedAlike({ vm, epoch, graceMs, stopLimit }: Watched, other: Watched | undefined): boolean {
   if (epoch !== other?.epoch || graceMs !== other.graceMs || stopLimit !== other.stopLimit) return false;
   if (vm === other.vm) return true;
-  const { uid, generation, power } = other.vm;
+  const { uid, generation, power, fenceChange } = other.vm;
+  if (vm.fenceChange?.index !== fenceChange?.index) return false;
   return vm.uid === uid && vm.generation === generation && vm.power === power && leasesOf(vm) === leasesOf(other.vm);
 }
 
@@ -191,7 +192,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       const part = reports.slice(at, at + REPORTS_PER_COMMAND);
       this.host.offer(`vmReport/${at}`, { type: 'vmReport', hostId: this.host.id, reports: part });
     }
-    for (const command of [...removed, ...back, ...ports, ...sources, ...built, ...live]) {
+    for (const command of [...removed, ...back, ...ports, ...sources, ...built, ...live, ...result.confirmed]) {
       this.host.offer(`${command.type}/${command.uid}`, command);
     }
   }

@@ -1,8 +1,10 @@
 /** What one item of a plan does to guests and data. `apply` decides by this, so it belongs to the command format. */
+
 import { templateRevision } from '../../model/vm-set.ts';
 import { deletionsOf } from '../deletion/deletions.ts';
 import type { ClusterState } from '../state/state.ts';
 import { needsBuild } from '../vm/spec-changes.ts';
+import { splitUpdate } from '../vm/split-update.ts';
 import type { Item, Step } from './commands.ts';
 
 /** The effects of an item. */
@@ -34,7 +36,10 @@ export function removes({ steps }: Item): boolean {
 }
 
 function rebuilds(state: ClusterState, step: Step): boolean {
-  if (step.type === 'vmUpdate') return step.rebuild || needsBuild(state.vm(step.name)?.spec ?? step.spec, step.spec);
+  if (step.type === 'vmUpdate') {
+    const vm = state.vm(step.name);
+    return step.rebuild || (vm !== undefined && needsBuild(vm.spec, splitUpdate(state, vm, step).now));
+  }
   if (step.type !== 'vmSetUpdate') return false;
   const set = state.table('vmset').get(step.name);
   const template = set && templateRevision(set, set.current)?.template;

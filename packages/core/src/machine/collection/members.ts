@@ -1,8 +1,10 @@
 /** The objects that files can declare. `apply` computes the hashes here, so they belong to the command format. */
+
 import { assert } from '../../base/assert.ts';
 import { DECLARED_KINDS, type DeclaredKind } from '../../model/collection.ts';
 import { shownSource } from '../../model/image.ts';
 import type { Subjects } from '../../model/object-kinds.ts';
+import { wantedSpec } from '../../model/pending.ts';
 import { templateRevision } from '../../model/vm-set.ts';
 import { findProject } from '../project/find.ts';
 import { recordHash } from '../state/record-hash.ts';
@@ -59,7 +61,7 @@ export function declarationOf(object: Declarable) {
       return { kind, name, source: shownSource(source), format, system, spares };
     }
     case 'vm':
-      return { kind: object.kind, name, power: object.power, spec: object.spec };
+      return { kind: object.kind, name, power: object.power, spec: wantedSpec(object) };
     case 'vmset': {
       const { kind, replicas, maxUnavailable, onFailure } = object;
       const template = templateRevision(object, object.current)?.template;

@@ -3,7 +3,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { restartLimits } from '../../model/restart-lease.ts';
 import type { RestartCause } from '../../model/restarting.ts';
-import { isFenced } from '../../model/vm.ts';
+import { isWatched } from '../../model/vm.ts';
 import { aboutHost } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import { stopWaitSeconds } from '../start-order/graph.ts';
@@ -26,7 +26,7 @@ const PROMISES: Readonly<Record<RestartCause | 'restart', readonly [string, stri
 function stopSecondsOn(tx: Transaction, hostId: number): number {
   let seconds = 0;
   for (const vm of tx.state.vmsOnHost(hostId))
-    if (isFenced(vm.spec)) seconds = Math.max(seconds, stopWaitSeconds(tx.state, vm) + vm.spec.stopTimeoutSeconds);
+    if (isWatched(vm)) seconds = Math.max(seconds, stopWaitSeconds(tx.state, vm) + vm.spec.stopTimeoutSeconds);
   return seconds;
 }
 

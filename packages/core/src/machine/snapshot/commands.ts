@@ -9,6 +9,8 @@ import { snapshotIdSchema, volumeUidSchema } from '../../model/volume.ts';
 import { hostId, uid } from '../command-fields.ts';
 
 const id = snapshotIdSchema;
+/** A VM that should run shuts down for the restore, and starts again. The result has `stops` then. */
+const restart = since(8, 'refuse', z.literal(true).optional());
 const asked = { as: nameSchema.optional(), quiesce: z.literal(true).optional() };
 
 /** Commands about snapshots and replicas. */
@@ -23,14 +25,23 @@ export const SNAPSHOT_COMMANDS = [
    * A user restores a volume. A new volume with the data of the snapshot takes its place, and the old one stays as a
    * volume without a VM. With `as`, the new one gets that name and no VM instead. The result has the new `uid`.
    */
-  z.strictObject({ type: z.literal('volumeRestore'), uid: volumeUidSchema, snapshot: id, as: nameSchema.optional() }),
+  z.strictObject({
+    type: z.literal('volumeRestore'),
+    uid: volumeUidSchema,
+    snapshot: id,
+    as: nameSchema.optional(),
+    restart,
+  }),
   /** A user restores all volumes of a VM. `withBuild`: it also goes back to the build that it had then. */
   z.strictObject({
     type: z.literal('vmRestore'),
     name: vmNameSchema,
     snapshot: id,
     withBuild: z.literal(true).optional(),
+    restart,
   }),
+  /** The host has stopped a VM for a restore. The VM gets the volumes, and starts again. */
+  z.strictObject({ type: z.literal('vmStoppedForRestore'), hostId, name: vmNameSchema, uid }),
   /**
    * A VM continues on another host, with the data of its newest replica. `snapshot` must name that replica. Unless the
    * loss is accepted, the replica must be within the VM's `maxLossSeconds`. Without `host`, it goes to the first holder

@@ -4,7 +4,7 @@ import { SNAPSHOT_COMMANDS } from './commands.ts';
 import { applyVmReplicate, applyVmUseReplica } from './failover.ts';
 import { checkSnapshots } from './invariants.ts';
 import { applySnapshotDue, applyVmSnapshot, applyVolumeSnapshot } from './request.ts';
-import { applyVmRestore, applyVolumeRestore } from './restore.ts';
+import { applyVmRestore, applyVmStoppedForRestore, applyVolumeRestore } from './restore-running.ts';
 import {
   applySnapshotDelete,
   applySnapshotExpire,
@@ -24,6 +24,7 @@ export const SNAPSHOT = kind({
     snapshotDelete: { since: 5, needs: 'write', apply: applySnapshotDelete },
     volumeRestore: { since: 5, needs: 'write', apply: applyVolumeRestore },
     vmRestore: { since: 5, needs: 'write', apply: applyVmRestore },
+    vmStoppedForRestore: { since: 8, needs: 'host', apply: applyVmStoppedForRestore },
     vmUseReplica: { since: 5, needs: 'write', apply: applyVmUseReplica },
     vmReplicate: { since: 5, needs: 'server', apply: applyVmReplicate },
     snapshotDue: { since: 5, needs: 'server', apply: applySnapshotDue },

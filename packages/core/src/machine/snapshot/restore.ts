@@ -5,24 +5,24 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host.ts';
-import { isPending, type Snapshot, type SnapshotPart } from '../../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { isPending, type Snapshot, type SnapshotPart, snapshotIndex } from '../../model/snapshot.ts';
+import { type PastRevision, type Vm, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
-import { lineOf, type StoredVolume, type VmVolume, volumeUid, withoutPoolMove } from '../../model/volume.ts';
+import { lineOf, madeAt, type StoredVolume, type VmVolume, volumeUid, withoutPoolMove } from '../../model/volume.ts';
 import { inForce } from '../in-force.ts';
 import { withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
 import { dataRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, type Verdict } from '../verdict.ts';
+import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { differsOnlyInVolumes } from '../vm/rollback.ts';
 import { draftUpdate, putUpdate } from '../vm/update.ts';
 import { unknownVm } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import { failureProblem, idleMib, moreRoomText, shortage, usedMib } from '../volume/room.ts';
 import { unknownVolume, volumeOf } from '../volume/volume-of.ts';
-import { ownVolume } from '../volume/volumes.ts';
+import { ownVolume, volumeSpecs } from '../volume/volumes.ts';
 import type { SnapshotCommand } from './commands.ts';
 import { cloningRefusal, holdersOf, unknownSnapshot } from './find.ts';
 import { putSpread } from './snapshot.ts';
@@ -180,11 +180,22 @@ function tell(tx: Transaction, about: { kind: 'vm' | 'volume'; name: string }, s
   tx.event(about, 'Restored', `goes back to snapshot ${snapshot.name}${before}`);
 }
 
+/** The volumes of a VM that go back to a snapshot. */
+interface Restore {
+  readonly snapshot: Snapshot;
+  readonly volumes: readonly VmVolume[];
+  /** Only check it, as if the VM had stopped. */
+  readonly isTrial: boolean;
+}
+
 /** Replaces volumes of a VM. `changed` is the VM with any other changes of this entry. */
-function restoreVm(tx: Transaction, vm: Vm, snapshot: Snapshot, volumes: readonly VmVolume[], changed = vm): Verdict {
+function restoreVm(tx: Transaction, vm: Vm, { snapshot, volumes, isTrial }: Restore, changed = vm): Verdict {
   const replaced =
-    notStoppedRefusal(tx.state, vm, 'restored') ?? cloningRefusal(tx.state, vm) ?? inPlace(tx, snapshot, volumes, vm);
+    notStoppedRefusal(tx.state, isTrial ? { ...vm, assignment: null } : vm, 'restored') ??
+    cloningRefusal(tx.state, vm) ??
+    inPlace(tx, snapshot, volumes, vm);
   if (!Array.isArray(replaced)) return replaced;
+  if (isTrial) return unchanged();
   tx.put(withRestored(vm, replaced, changed));
   const kept = keepReplaced(tx, vm.name, replaced, { by: 'restore', snapshot });
   tell(tx, { kind: 'vm', name: vm.name }, snapshot, kept);
@@ -232,8 +243,8 @@ function restoreAs(tx: Transaction, snapshot: Snapshot, part: SnapshotPart, as: 
   return done({ uid, kept: '' });
 }
 
-/** `volumeRestore`. */
-export function applyVolumeRestore(tx: Transaction, command: SnapshotCommand<'volumeRestore'>): Verdict {
+/** `volumeRestore` without a stop. `isTrial`: only check the restore of a VM's volume. */
+export function restoreVolume(tx: Transaction, command: SnapshotCommand<'volumeRestore'>, isTrial = false): Verdict {
   const found = volumeOf(tx.state, command.uid);
   if (found === undefined) return unknownVolume(command.uid);
   const snapshot = tx.state.table('snapshot').get(command.snapshot);
@@ -245,7 +256,7 @@ export function applyVolumeRestore(tx: Transaction, command: SnapshotCommand<'vo
   const problem = sourceProblem(tx.state, snapshot, vm?.name ?? stored?.formerVm ?? '');
   if (problem !== undefined) return refuse(snapshot, problem);
   if (command.as !== undefined) return restoreAs(tx, snapshot, part, command.as, volume.place?.hostId);
-  if (vm !== undefined) return restoreVm(tx, vm, snapshot, [volume]);
+  if (vm !== undefined) return restoreVm(tx, vm, { snapshot, volumes: [volume], isTrial });
   if (stored === undefined || stored.deleting === true) return refuse(snapshot, 'the volume is being deleted');
   if (stored.moving !== undefined) return refuse(snapshot, 'the volume is moving: try again when it has arrived');
   const replaced = inPlace(tx, snapshot, [ownVolume(stored, { name: stored.name, keep: false })]);
@@ -260,29 +271,42 @@ export function applyVolumeRestore(tx: Transaction, command: SnapshotCommand<'vo
   return done({ uid, kept: kept.join(',') });
 }
 
-/** The volumes that a restore of a whole VM replaces: all but those for places that the snapshot's build did not have. */
-function volumesToRestore(vm: Vm, snapshot: Snapshot): VmVolume[] {
+/** Whether the VM got a volume after a snapshot of it. A volume that has replaced one in the snapshot does not count. */
+function cameLater(volume: VmVolume, { id, parts }: Snapshot, past: PastRevision | undefined): boolean {
+  if (parts.some(({ name }) => name === volume.name)) return false;
+  const wasAttached = past !== undefined && !volumeSpecs(past.spec).some(({ name }) => name === volume.name);
+  return (wasAttached && volume.declared === undefined) || madeAt(lineOf(volume)) > snapshotIndex(id);
+}
+
+/** The volumes that a restore of a whole VM replaces: all but those that the VM or its build did not have then. */
+function volumesToRestore(state: ClusterState, vm: Vm, snapshot: Snapshot): VmVolume[] {
   const build = snapshot.of?.uid === vm.uid ? snapshot.of.build : undefined;
-  const places = vm.revisions?.find(({ generation }) => generation === build)?.evaluated?.places;
+  const past = vm.revisions?.find(({ generation }) => generation === build);
+  const places = past?.evaluated?.places;
+  const isAdded = (volume: VmVolume) => build !== undefined && inForce(state, 8) && cameLater(volume, snapshot, past);
   const isNewer = ({ declared }: VmVolume) =>
     declared !== undefined &&
     places?.every(({ path, mountPoint }) => path !== declared.path && (mountPoint ?? '') !== declared.mountPoint) ===
       true;
-  return vmVolumes(vm).filter((volume) => partOf(snapshot, volume) !== undefined || !isNewer(volume));
+  return vmVolumes(vm).filter(
+    (volume) => partOf(snapshot, volume) !== undefined || !(isNewer(volume) || isAdded(volume)),
+  );
 }
 
 /** Whether a snapshot can restore a whole VM. */
-export function restoresWhole(snapshot: Snapshot, vm: Vm): boolean {
-  return volumesToRestore(vm, snapshot).every((volume) => partOf(snapshot, volume) !== undefined);
+export function restoresWhole(state: ClusterState, snapshot: Snapshot, vm: Vm): boolean {
+  const volumes = volumesToRestore(state, vm, snapshot);
+  return volumes.length > 0 && volumes.every((volume) => partOf(snapshot, volume) !== undefined);
 }
 
-/** `vmRestore`. */
-export function applyVmRestore(tx: Transaction, command: SnapshotCommand<'vmRestore'>): Verdict {
+/** `vmRestore` without a stop. `isTrial`: only check it. */
+export function restoreWhole(tx: Transaction, command: SnapshotCommand<'vmRestore'>, isTrial = false): Verdict {
   const vm = tx.state.vm(command.name);
   if (vm === undefined) return unknownVm(command.name);
   const snapshot = tx.state.table('snapshot').get(command.snapshot);
   if (snapshot === undefined) return unknownSnapshot(command.snapshot);
-  const volumes = volumesToRestore(vm, snapshot);
+  const volumes = volumesToRestore(tx.state, vm, snapshot);
+  const restore = { snapshot, volumes, isTrial };
   const lacking = volumes.find((volume) => partOf(snapshot, volume) === undefined);
   if (lacking !== undefined || volumes.length === 0) {
     const has = volumes.filter((one) => partOf(snapshot, one) !== undefined).map(({ name }) => `${vm.name}/${name}`);
@@ -298,16 +322,16 @@ export function applyVmRestore(tx: Transaction, command: SnapshotCommand<'vmRest
   const build = snapshot.of?.uid === vm.uid ? snapshot.of.build : undefined;
   const { generation = 1, restores } = vm.revision ?? {};
   const hasBuild = build === generation || (build !== undefined && build === restores);
-  if (command.withBuild !== true || hasBuild) return restoreVm(tx, vm, snapshot, volumes);
+  if (command.withBuild !== true || hasBuild) return restoreVm(tx, vm, restore);
   const past = vm.memberOf === undefined ? vm.revisions?.find((one) => one.generation === build) : undefined;
   if (past === undefined) {
     const wayOut = 'restore only the data with --keep-build, or with `n3xctl volume snapshot restore`';
     return refuse(snapshot, `VM ${vm.name} cannot go back to the build that it had then: ${wayOut}`);
   }
-  if (differsOnlyInVolumes(tx.state, vm, past)) return restoreVm(tx, vm, snapshot, volumes);
+  if (differsOnlyInVolumes(tx.state, vm, past)) return restoreVm(tx, vm, restore);
   const draft = draftUpdate(tx, vm, { spec: past.spec, restores: past });
   if ('refusal' in draft) return draft.refusal;
-  const verdict = restoreVm(tx, vm, snapshot, volumes, draft.vm);
-  if (verdict.ok) putUpdate(tx, { ...draft, vm: tx.state.vm(vm.name) ?? draft.vm });
+  const verdict = restoreVm(tx, vm, restore, draft.vm);
+  if (verdict.ok && !isTrial) putUpdate(tx, { ...draft, vm: tx.state.vm(vm.name) ?? draft.vm });
   return verdict;
 }

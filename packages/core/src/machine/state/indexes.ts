@@ -44,8 +44,8 @@ export function waitsForHost(vm: Vm): boolean {
   return vm.assignment === null && vm.power === 'running' && !vm.deleting;
 }
 
-function isLeased({ spec, power, status }: Vm): boolean {
-  return isFenced(spec) && (power === 'running' || status.pid !== undefined);
+function isLeased({ spec, power, status, fenceChange }: Vm): boolean {
+  return (isFenced(spec) || fenceChange !== undefined) && (power === 'running' || status.pid !== undefined);
 }
 
 /** Indexes over all VMs. */

@@ -52,6 +52,11 @@ export const VM_COMMANDS = [
     spec: vmSpecSchema,
     /** Build again even if the spec is unchanged, since the flake's inputs may have moved. */
     rebuild: z.boolean(),
+    /**
+     * `nextStart`: the changes that need a restart wait. `now`: nothing waits for a start. Absent: pending changes keep
+     * waiting, unless this update restarts the guest.
+     */
+    when: since(8, 'refuse', z.enum(['nextStart', 'now']).optional()),
     /** Starts or stops the VM in the same step. */
     power: since(4, 'refuse', powerSchema.optional()),
     ifModifiedIndex: z.int().optional(),
@@ -138,6 +143,8 @@ export const VM_COMMANDS = [
     /** The move that it was removed for. An earlier move may have been cancelled, and the VM started again since. */
     moveIndex: z.int().optional(),
   }),
+  /** The host has done its part of the VM's `fenceChange` with this index. */
+  z.strictObject({ type: z.literal('vmFenceConfirmed'), hostId, name: vmNameSchema, uid, index: z.int().min(1) }),
   /** Other programs on the host use these ports. If the cluster chose them for the VM, it chooses others. */
   z.strictObject({
     type: z.literal('vmPortsInUse'),

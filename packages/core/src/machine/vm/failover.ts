@@ -4,7 +4,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { takenFrom } from '../../model/frozen.ts';
 import type { Host } from '../../model/host.ts';
 import { withoutMove } from '../../model/move.ts';
-import { isFenced, type Vm, vmVolumes, withoutProcess } from '../../model/vm.ts';
+import { isFenced, isWatched, type Vm, vmVolumes, withoutProcess } from '../../model/vm.ts';
 import { isHostBound } from '../../model/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
@@ -22,7 +22,7 @@ import { removeVm } from './vm.ts';
  */
 export function freezes(state: ClusterState, vm: Vm): boolean {
   const format = vmVolumes(vm).some(({ mirror }) => mirror !== undefined) ? 7 : 6;
-  return isFenced(vm.spec) && inForce(state, format);
+  return isWatched(vm) && inForce(state, format);
 }
 
 /** What a VM that should run does without its host. */

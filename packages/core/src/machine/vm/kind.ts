@@ -1,4 +1,5 @@
 /** VMs: requests of users, placement and moves. */
+
 import { applyVmProtect } from '../deletion/protect.ts';
 import { kind } from '../kind.ts';
 import { applyVmMigrateCancel } from '../move/cancel.ts';
@@ -7,6 +8,8 @@ import { applyVmMoveCopied, applyVmMoveCopying } from '../move/copy.ts';
 import { applyClusterRebalance, applyVmMove, applyVmMoveBuilt, applyVmMoveCancel } from '../move/move.ts';
 import { applyVmArrived, applyVmHandedOver, applyVmMoveStreaming } from '../move/stream.ts';
 import { applyVmMoveTogether } from '../move/together.ts';
+import { applyVmFenceConfirmed } from '../pending/fence.ts';
+import { restartWithPending, setPowerWithPending, updateWithPending } from '../pending/start.ts';
 import { PLACEMENT_COMMANDS } from '../placement/commands.ts';
 import { applyVmAssign, applyVmPlace, applyVmPreempt, applyVmUnplaceable } from '../placement/placement.ts';
 import { applyVmAdopt, applyVmRelease } from './adopt.ts';
@@ -17,18 +20,18 @@ import { checkVmStep, checkVms } from './invariants.ts';
 import { applyVmPortsInUse } from './ports.ts';
 import { applyVmRename } from './rename.ts';
 import { applyVmRemoved, applyVmReport } from './report.ts';
-import { applyVmRollback, applyVmUpdate } from './update.ts';
-import { applyVmCreate, applyVmDelete, applyVmRestart, applyVmSetPower } from './vm.ts';
+import { applyVmRollback } from './update.ts';
+import { applyVmCreate, applyVmDelete } from './vm.ts';
 
 /** VMs: requests of users, placement and moves. */
 export const VM = kind({
   commands: [...VM_COMMANDS, ...PLACEMENT_COMMANDS, ...MOVE_COMMANDS],
   rules: {
     vmCreate: { since: 1, needs: 'write', apply: applyVmCreate },
-    vmSetPower: { since: 1, needs: 'operate', apply: applyVmSetPower },
-    vmUpdate: { since: 2, needs: 'write', apply: applyVmUpdate },
+    vmSetPower: { since: 1, needs: 'operate', apply: setPowerWithPending },
+    vmUpdate: { since: 2, needs: 'write', apply: updateWithPending },
     vmRollback: { since: 2, needs: 'write', apply: applyVmRollback },
-    vmRestart: { since: 1, needs: 'operate', apply: applyVmRestart },
+    vmRestart: { since: 1, needs: 'operate', apply: restartWithPending },
     vmDelete: { since: 1, needs: 'write', apply: applyVmDelete },
     vmProtect: { since: 6, needs: 'write', apply: applyVmProtect },
     vmClone: { since: 6, needs: 'write', apply: applyVmClone },
@@ -39,6 +42,7 @@ export const VM = kind({
     vmReport: { since: 1, needs: 'host', apply: applyVmReport },
     vmRemoved: { since: 1, needs: 'host', apply: applyVmRemoved },
     vmPortsInUse: { since: 3, needs: 'host', apply: applyVmPortsInUse },
+    vmFenceConfirmed: { since: 8, needs: 'host', apply: applyVmFenceConfirmed },
     vmAssign: { since: 1, needs: 'server', apply: applyVmAssign },
     vmPlace: { since: 2, needs: 'operate', apply: applyVmPlace },
     vmPreempt: { since: 2, needs: 'server', apply: applyVmPreempt },

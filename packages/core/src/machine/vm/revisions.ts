@@ -81,6 +81,8 @@ export interface NextBuild {
   readonly rebuild?: boolean;
   /** The past revision to restore. */
   readonly restores?: PastRevision;
+  /** Set if the spec may turn on the failover of a guest that runs: its host has confirmed the fence, or will have. */
+  readonly isFenceConfirmed?: true;
   /** Why the current build failed, if it did. */
   readonly failure?: string;
 }

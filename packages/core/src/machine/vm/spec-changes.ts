@@ -1,5 +1,7 @@
 /** The fields in which two specs differ, and how each new value reaches a running guest. */
+
 import { firstFew } from '../../base/first-few.ts';
+import { fieldWord } from '../../model/pending.ts';
 import type { VmSpec } from '../../model/vm.ts';
 import type { Change } from '../../model/vm-fields/field.ts';
 import { VM_FIELDS } from '../../model/vm-fields/table.ts';
@@ -7,12 +9,6 @@ import { same } from '../state/difference.ts';
 
 /** Maximum number of fields that the cause of a restart names. */
 const CAUSES_NAMED = 4;
-/** The words for fields whose names users do not know from the flags. */
-const CAUSE_WORDS: Readonly<Record<string, string>> = {
-  forwards: 'ports',
-  interfaces: 'networks',
-  memoryMib: 'memory',
-};
 
 interface SpecChange {
   readonly path: readonly string[];
@@ -23,6 +19,11 @@ interface SpecChange {
 export function specChanges(before: VmSpec, after: VmSpec): SpecChange[] {
   const changed = VM_FIELDS.filter((field) => !same(field.valueIn(before), field.valueIn(after)));
   return changed.map((field) => ({ path: field.path, change: field.changeIn(after) }));
+}
+
+/** The changed fields, such as `source.forwards`. */
+export function changedFields(before: VmSpec, after: VmSpec): string[] {
+  return [...new Set(specChanges(before, after).map(({ path }) => path.join('.')))];
 }
 
 function fieldsWith(changes: readonly Change[], before: VmSpec, after: VmSpec): string[] {
@@ -42,9 +43,7 @@ export function rebootCauses(before: VmSpec, after: VmSpec): string[] {
 
 /** The first of such fields, in the words of their flags. */
 export function causesText(paths: readonly string[]): string {
-  const fields = paths.map((path) => path.replace(/^source\.(boot\.)?/, ''));
-  const words = fields.map((field) => CAUSE_WORDS[field] ?? field);
-  return firstFew(words, CAUSES_NAMED);
+  return firstFew(paths.map(fieldWord), CAUSES_NAMED);
 }
 
 /** Whether a change of the spec needs a new build. */

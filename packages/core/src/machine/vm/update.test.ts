@@ -62,20 +62,6 @@ t.test('a VM that exists with another spec', (t) => {
   t.end();
 });
 
-t.test('what its failover cannot do in place', (t) => {
-  const cluster = new Judged();
-  cluster.put('fenced');
-  t.match(
-    cluster.update('fenced', { failover: 'stay' }),
-    refused(
-      'fenced was started under failover restart, which cannot change while it may run: stop it first, `n3xctl vm stop fenced --wait`',
-    ),
-  );
-  cluster.create('free');
-  t.match(cluster.update('free', { failover: 'stay' }), { ok: true, changed: true }, 'without a host it can');
-  t.end();
-});
-
 t.test('what does not fit where it is', (t) => {
   const cluster = new Judged();
   cluster.put('a', { vcpu: 4, labels: { app: 'a' } });

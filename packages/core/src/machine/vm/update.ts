@@ -7,9 +7,17 @@ import { hostZone } from '../../model/host.ts';
 import { neededImages, newUses } from '../../model/image-uses.ts';
 import { isArriving } from '../../model/live.ts';
 import { isLeaving, withoutMove } from '../../model/move.ts';
+import { wantedSpec, withFieldsOf } from '../../model/pending.ts';
 import { activeRunner } from '../../model/switching.ts';
-import { failoverWord, isFenced, type PastRevision, type Vm, type VmSpec, vmResources } from '../../model/vm.ts';
-import { declaredVolumes } from '../../model/vm-data.ts';
+import {
+  failoverWord,
+  isFenced,
+  type PastRevision,
+  type Vm,
+  type VmSpec,
+  vmResources,
+  vmSpecSchema,
+} from '../../model/vm.ts';
 import { aboutVm } from '../about.ts';
 import { protectedSpecRefusal } from '../deletion/guard.ts';
 import { deviceMisfitRefusal } from '../device/uses.ts';
@@ -27,7 +35,6 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, overtaken, unchanged, type Verdict } from '../verdict.ts';
 import { volumesDifferRefusal } from '../volume/differing.ts';
-import { notStoppedRefusal } from '../volume/quiet.ts';
 import { agentRefusal } from './agent-refusal.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { cpuRefusal } from './cpu-refusal.ts';
@@ -36,7 +43,8 @@ import { macChangeRefusal } from './macs.ts';
 import { withNewAllocation } from './reallocation.ts';
 import { lastReady, type NextBuild, withSpec, withSurvivingFields } from './revisions.ts';
 import { rollbackChoices } from './rollback.ts';
-import { needsBuild } from './spec-changes.ts';
+import { changedFields, needsBuild } from './spec-changes.ts';
+import { type Asked, mayRun, PENDING_SINCE, type Split, splitUpdate, withPending } from './split-update.ts';
 import { setPower, specRefusal, unknownVm } from './vm.ts';
 import { agentOf } from './vouching.ts';
 
@@ -85,21 +93,20 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | und
 }
 
 /**
- * Why a VM cannot begin or cease to need a lease. A process keeps the rule that it was started under, so the host must
- * have confirmed that no process runs.
+ * Why a VM cannot begin or cease to need a lease. Before command format 8, a process keeps the rule that it was started
+ * under, so the host must have confirmed that no process runs.
  */
-function leaseRefusal(state: ClusterState, vm: Vm, spec: VmSpec): Verdict | undefined {
+function leaseRefusal(state: ClusterState, vm: Vm, { spec, isFenceConfirmed }: NextBuild): Verdict | undefined {
   const { name, assignment } = vm;
   if (assignment === null || isFenced(vm.spec) === isFenced(spec)) return undefined;
   const host = state.host(assignment.hostId);
-  if (notStoppedRefusal(state, vm, '') !== undefined) {
+  const isSafe = isFenceConfirmed === true || (!isFenced(spec) && inForce(state, PENDING_SINCE));
+  if (!isSafe && mayRun(state, vm)) {
     const wayOut = `stop it first, \`n3xctl vm stop ${name} --wait\``;
-    const message = `${name} was started under failover ${failoverWord(vm.spec)}, which cannot change while it may run: ${wayOut}`;
-    // Such a VM got its volumes after its start, so its user could not have asked for replicas earlier.
-    const isFirstLimit = spec.maxLossSeconds !== undefined && declaredVolumes(vm).length > 0;
-    const needsRestart =
-      isFirstLimit && vm.power === 'running' && host?.reachable === true && host.facts?.fence?.works === true;
-    return no(ERROR_CODES.refused, message, { name, ...(needsRestart && { needsRestart }) });
+    return refused(
+      vm,
+      `${name} was started under failover ${failoverWord(vm.spec)}, which cannot change while it may run: ${wayOut}`,
+    );
   }
   if (!isFenced(spec) || host?.facts?.fence?.works === true) return undefined;
   return refused(
@@ -145,7 +152,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
     maxLossRefusal(vm, next.spec) ??
     inPlaceRefusal(tx.state, mayChange ? { ...vm, assignment: null } : vm, next.spec, next.restores !== undefined) ??
     (next.restores === undefined ? macChangeRefusal(tx.state, vm, next.spec) : undefined) ??
-    (mayChange ? leaseRefusal(tx.state, vm, next.spec) : undefined);
+    (mayChange ? leaseRefusal(tx.state, vm, next) : undefined);
   if (refusal !== undefined) return { refusal };
   // A rollback must work without its images, and a set has checked the images and the start order of its members.
   const isAsked = next.restores === undefined && vm.memberOf === undefined;
@@ -224,10 +231,31 @@ function changeBoth(tx: Transaction, vm: Vm, command: VmCommand<'vmUpdate'>, pow
   return verdict.ok ? setPower(tx, tx.state.vm(vm.name) ?? vm, power) : verdict;
 }
 
-function changeSpec(tx: Transaction, vm: Vm, { spec, rebuild }: VmCommand<'vmUpdate'>): Verdict {
-  if (!rebuild && !vm.deleting && same(vm.spec, spec)) return unchanged({ generation: vm.generation });
-  const message = same(vm.spec, spec) ? 'to be rebuilt' : 'its spec was changed';
-  return update(tx, vm, { spec, rebuild }, { reason: 'UpdateRequested', message });
+/** Why the changes that an update leaves pending could not take effect now. */
+function pendingRefusal(tx: Transaction, vm: Vm, { spec, rebuild, when }: Asked, { now }: Split): Verdict | undefined {
+  if (rebuild && when === 'nextStart' && vm.power === 'running')
+    return refused(vm, '--rebuild cannot wait for the next start: leave out one of them, or stop the VM first');
+  if (now === spec) return undefined;
+  if (!vmSpecSchema.safeParse(now).success)
+    return refused(vm, `this needs the pending changes of VM ${vm.name}: add --at-next-start, or restart it first`);
+  // A pending change that has become impossible must not block other updates.
+  if (same(withFieldsOf(wantedSpec(vm), changedFields(now, spec), spec), spec)) return undefined;
+  const draft = draftUpdate(tx, vm, { spec, isFenceConfirmed: true });
+  return 'refusal' in draft ? draft.refusal : undefined;
+}
+
+/** Gives a VM a new spec, now or in part later. */
+export function changeSpec(tx: Transaction, vm: Vm, asked: Asked): Verdict {
+  const { rebuild } = asked;
+  const split = splitUpdate(tx.state, vm, asked);
+  const { now, pending } = split;
+  const next = withPending(vm, pending);
+  const isSame = same(vm.spec, now);
+  if (!rebuild && !vm.deleting && isSame && same(wantedSpec(vm), wantedSpec(next)))
+    return unchanged({ generation: vm.generation });
+  const what = isSame ? 'its pending changes were changed' : 'its spec was changed';
+  const event = { reason: 'UpdateRequested', message: isSame && rebuild ? 'to be rebuilt' : what };
+  return pendingRefusal(tx, vm, asked, split) ?? update(tx, next, { spec: now, rebuild }, event);
 }
 
 /** The revision to return to, or the reason why there is none. */

@@ -58,12 +58,11 @@ t.test('a volume without a VM is created once, counts, and can be attached', asy
   t.ok(vmSchema.safeParse(lab.db).success);
 });
 
-t.test('a rollback to a snapshot without a new volume names all volumes that can go back', async (t) => {
+t.test('a rollback to a snapshot that lacks an older volume names the volumes that can go back', async (t) => {
   const lab = new DataCluster();
-  lab.run({ type: 'vmSnapshot', name: 'db', as: 'first' });
-  const names = lab.db.volumes?.map(({ name }) => `db/${name}`) ?? [];
+  lab.run({ type: 'volumeSnapshot', uid: lab.uid(), as: 'first' });
   lab.stop();
   lab.run({ type: 'volumeCreate', name: 'db', volume });
   const refusal = said(lab.apply({ type: 'vmRestore', name: 'db', snapshot: lab.all('user')[0]?.id ?? '' }));
-  t.match(refusal, new RegExp(`restore VOLUME first.. It has ${names[0]}, ${names[1]}$`));
+  t.match(refusal, /does not have volume log .*restore VOLUME first.. It has db\/data$/);
 });

@@ -36,6 +36,8 @@ export interface Cloned<Value> {
 /** The decisions about one field. They also cover its parts, such as each volume's pool. */
 export interface Row<Value> {
   readonly change: Change | ((spec: VmSpec) => Change);
+  /** Set if a new value must suit the build. So it waits while a new build waits for the next start. */
+  readonly suitsBuild?: true;
   readonly clone: 'kept' | ((value: Value) => Cloned<Value>);
   /** Whether the VM keeps its present value when it goes back to the `earlier` spec. */
   readonly rollback: 'restored' | 'kept' | ((earlier: VmSpec) => boolean);
@@ -65,11 +67,14 @@ export interface SpecPart<Part> {
 export interface VmField {
   readonly path: readonly string[];
   readonly isPrivate: boolean;
+  readonly suitsBuild: boolean;
   readonly mayBlockLiveMigration: boolean;
   readonly mayBePrivileged: boolean;
   valueIn(spec: VmSpec): unknown;
   changeIn(spec: VmSpec): Change;
   cloned(spec: VmSpec): Cloned<VmSpec>;
+  /** `spec` with the value that `other` has. */
+  takenFrom(other: VmSpec, spec: VmSpec): VmSpec;
   rolledBack(earlier: VmSpec, present: VmSpec): VmSpec;
   tested(spec: VmSpec): VmSpec;
   obstacleIn(spec: VmSpec): SpecObstacle | undefined;
@@ -79,16 +84,22 @@ export interface VmField {
 function fieldOf<Part extends object, Key extends keyof Part & string>(
   { path, read, write }: SpecPart<Part>,
   key: Key,
-  { change, clone, rollback, test, blocksLiveMigration, privileged, isPrivate, absent }: Row<Part[Key]>,
+  { change, suitsBuild, clone, rollback, test, blocksLiveMigration, privileged, isPrivate, absent }: Row<Part[Key]>,
 ): VmField {
   const withValue = (spec: VmSpec, part: Part, value: Part[Key]): VmSpec => {
     const changed = { ...part, [key]: value };
     if (value === undefined) Reflect.deleteProperty(changed, key);
     return write(spec, changed);
   };
+  const takenFrom = (other: VmSpec, spec: VmSpec): VmSpec => {
+    const part = read(spec);
+    const given = read(other);
+    return part === undefined || given === undefined ? spec : withValue(spec, part, given[key]);
+  };
   return {
     path: [...path, key],
     isPrivate,
+    suitsBuild: suitsBuild === true,
     mayBlockLiveMigration: blocksLiveMigration !== false,
     mayBePrivileged: privileged !== false,
     valueIn: (spec) => read(spec)?.[key] ?? absent,
@@ -99,11 +110,10 @@ function fieldOf<Part extends object, Key extends keyof Part & string>(
       const { value, leftOut } = clone(part[key]);
       return { value: withValue(spec, part, value), leftOut };
     },
+    takenFrom,
     rolledBack(earlier, present) {
       if (rollback === 'restored' || (rollback !== 'kept' && !rollback(earlier))) return earlier;
-      const then = read(earlier);
-      const now = read(present);
-      return then === undefined || now === undefined ? earlier : withValue(earlier, then, now[key]);
+      return takenFrom(present, earlier);
     },
     tested(spec) {
       const part = read(spec);

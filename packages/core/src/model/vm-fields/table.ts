@@ -36,7 +36,7 @@ const AT_START = { ...BUILT, change: 'start' } as const;
 /** How the cluster treats the VM. The test of a backup does without it. */
 const POLICY = { ...BUILT, change: 'immediate', rollback: 'kept', test: () => undefined } as const;
 /** The same, but it must suit the guest. So it goes back with its build. */
-const FOR_GUEST = { ...POLICY, rollback: 'restored' } as const;
+const FOR_GUEST = { ...POLICY, rollback: 'restored', suitsBuild: true } as const;
 /** Something that the VM borrows from its host. */
 const BORROWED = {
   ...BUILT,

@@ -14,6 +14,7 @@ import { call, LOCAL } from '../../api/client.ts';
 import { hostField, NAME, optionsOf } from '../common-fields.ts';
 import { type Field, type Form, lineOf, type Step, step } from '../form.ts';
 import { itemStep } from './lists.ts';
+import { whenField } from './update.ts';
 
 /** The choice of a bus, for an image-based VM. */
 function busField({ spec }: VmView, initial?: string): Field | false {
@@ -110,11 +111,11 @@ export function editDisk(vm: VmView, name: string): Form {
     submit: 'Save',
     intro: 'Its data stays.',
     disrupts: true,
-    fields: () => [boot ? buses : mountField(vm, disk.mountPoint)],
-    steps: async ({ bus, mount }) => {
+    fields: () => [boot ? buses : mountField(vm, disk.mountPoint), whenField(vm)],
+    steps: async ({ bus, mount, when }) => {
       const chosen = DISK_BUSES.find((one) => one === bus && one !== buses.initial) ?? disk.bus;
       const text = volumeText(boot ? { ...disk, bus: chosen } : { ...disk, mountPoint: mount });
-      return [await itemStep(vm, 'volume', position, text)];
+      return [await itemStep(vm, 'volume', position, text, when)];
     },
   };
 }

@@ -15,7 +15,7 @@ import { valuesOf } from '../inputs.ts';
 import { createDiskStep } from './disks.ts';
 import { flagField, guestOf, otherFields, takes, vmFlags } from './fields.ts';
 import { labelOf } from './labels.ts';
-import { changedMeanwhile, flagsNamed, type Subject, subjectName, subjectOf, updateStep } from './update.ts';
+import { changedMeanwhile, flagsNamed, type Subject, subjectName, subjectOf, updateStep, whenField } from './update.ts';
 
 /** The rows of the tab Hardware, with the flags of each. */
 const PARTS = {
@@ -101,9 +101,9 @@ export async function editPart(vm: VmView, part: Part): Promise<Form> {
     title: `${part} of ${subjectName(opened)}`,
     submit: 'Save',
     disrupts: true,
-    fields: () => fields,
+    fields: () => [...fields, whenField(vm)],
     steps: async (values) => {
-      const present = await subjectOf(vm);
+      const present = await subjectOf(vm, values.when);
       const update = updateStep(present, changedFlags(fields, values, opened.spec, present.spec));
       return withMachineVolumes(present, values, update);
     },
@@ -155,6 +155,9 @@ export async function editVm(vm: VmView): Promise<Form> {
     ...(guest === 'own'
       ? []
       : [{ name: 'rebuild', label: 'Build it again from the newest sources', type: 'check' } as const]),
+    ...(whenField(vm)
+      ? [{ name: 'waits', label: 'Do not restart it: such changes wait for the next start', type: 'check' } as const]
+      : []),
     ...otherFields([...FIRST, ...ELSEWHERE, ...hardware, ...(hasFiles ? ['module'] : [])], guest, spec),
   ];
   return {
@@ -164,7 +167,7 @@ export async function editVm(vm: VmView): Promise<Form> {
     disrupts: true,
     fields: () => fields,
     steps: async (values) => {
-      const present = await subjectOf(vm);
+      const present = await subjectOf(vm, values.waits && 'nextStart');
       return [updateStep(present, changedFlags(fields, values, spec, present.spec), checked(values.rebuild))];
     },
   };

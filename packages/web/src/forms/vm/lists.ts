@@ -14,7 +14,7 @@ import { call, LOCAL } from '../../api/client.ts';
 import { optionsOf } from '../common-fields.ts';
 import { type Field, type Flags, type Form, NO_FILES, type Option, type Step, type Values } from '../form.ts';
 import { networkOptions } from './fields.ts';
-import { changedMeanwhile, type Subject, subjectName, subjectOf, updateStep } from './update.ts';
+import { changedMeanwhile, type Subject, subjectName, subjectOf, updateStep, whenField } from './update.ts';
 
 /** The lists by their flags, with the word for one item. */
 const NOUNS = {
@@ -69,8 +69,8 @@ async function specWith({ spec, name }: Subject, flags: Flags): Promise<unknown>
  * Replaces the item at a position of the list that the page has shown. Without a position it adds one, and without a text it
  * removes one. Rejects if somebody has changed that item, or if the flags would lose a setting of another one.
  */
-export async function itemStep(vm: VmView, list: List, position?: number, text?: string): Promise<Step> {
-  const present = await subjectOf(vm);
+export async function itemStep(vm: VmView, list: List, position?: number, text?: string, when?: string): Promise<Step> {
+  const present = await subjectOf(vm, when);
   const before = textsOf(present, list);
   const shown = position === undefined ? undefined : textsOf(vm, list)[position];
   const at =
@@ -103,8 +103,8 @@ async function itemForm(
     title: position === undefined ? `Add a ${NOUNS[list]} to ${owner}` : `Change a ${NOUNS[list]} of ${owner}`,
     submit: position === undefined ? 'Add' : 'Save',
     disrupts: true,
-    fields,
-    steps: async (values) => [await itemStep(vm, list, position, textOf(values))],
+    fields: (entered) => [...fields(entered), whenField(vm)],
+    steps: async (values) => [await itemStep(vm, list, position, textOf(values), values.when)],
   };
 }
 
@@ -117,8 +117,8 @@ export async function removeItem(vm: VmView, list: List, position: number, what:
     submit: 'Remove',
     intro: `This removes ${what}. ${list === 'network' ? '' : rest}`,
     disrupts: true,
-    fields: () => [],
-    steps: async () => [await itemStep(vm, list, position)],
+    fields: () => [whenField(vm)],
+    steps: async ({ when }) => [await itemStep(vm, list, position, undefined, when)],
   };
 }
 

@@ -1,4 +1,5 @@
 /** `vm update` as the step of a form. It starts from the newest spec, so that the changes of others stay. */
+
 import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
 import type { VmFlag } from '@n3x/cli/sdk/requests/flag-kinds';
 import { changedSpec, keptFailover } from '@n3x/cli/sdk/requests/vm-change';
@@ -10,8 +11,9 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { same } from '@n3x/core/machine/state/difference';
 import type { VmSpec } from '@n3x/core/model/vm';
 import { call } from '../../api/client.ts';
-import { type Findings, type Flags, lineOf, NO_FILES, type Step, step } from '../form.ts';
+import { type Field, type Findings, type Flags, lineOf, NO_FILES, type Step, step } from '../form.ts';
 import { labelOf } from './labels.ts';
+import { asWanted, wantedPorts } from './wanted.ts';
 
 /** What an update changes: a VM, or the template of a set. */
 export interface Subject {
@@ -20,17 +22,34 @@ export interface Subject {
   readonly spec: VmSpec;
   /** Absent for a set. */
   readonly vm?: VmView;
+  /** The value of {@link whenField}. */
+  readonly when?: string | undefined;
 }
 
 /** Reads a VM again. Right after a change, the page still shows the VM as it was before. */
 export const presentVm = ({ name }: VmView): Promise<VmView> => call('getVm', { params: { name } });
 
-/** Reads a VM, or the set that it belongs to. */
-export async function subjectOf(shown: VmView): Promise<Subject> {
+/** The choice of the hardware forms. Only a single VM that runs has it. */
+export const whenField = ({ power, hostName, memberOf }: VmView): Field | false =>
+  power === 'running' &&
+  hostName !== null &&
+  memberOf === undefined && {
+    name: 'when',
+    label: 'Takes effect',
+    type: 'radio',
+    initial: 'nextStart',
+    options: [
+      ['nextStart', 'At the next start'],
+      ['now', 'Now, with a restart'],
+    ],
+  };
+
+/** Reads a VM with its pending changes, or the set that it belongs to. */
+export async function subjectOf(shown: VmView, when?: string): Promise<Subject> {
   const { name, memberOf } = shown;
   if (memberOf === undefined) {
-    const vm = await presentVm(shown);
-    return { name, generation: vm.generation, spec: vm.spec, vm };
+    const vm = asWanted(await presentVm(shown));
+    return { name, generation: vm.generation, spec: vm.spec, vm, when };
   }
   const { generation, template } = await call('getSet', { params: { name: memberOf.set } });
   return { name: memberOf.set, generation, spec: template };
@@ -50,10 +69,11 @@ export const flagsNamed = (...names: readonly string[]): VmFlag[] =>
 /** The setting of a flag for people. Cards and ports have what the cluster has given them. */
 function settingTexts({ spec, vm }: Pick<Subject, 'spec' | 'vm'>, flag: VmFlag): readonly string[] {
   const { source } = spec;
-  if (source.kind === 'inline' && flag.name === 'forward') return (vm?.ports ?? source.forwards).map(portText);
+  if (source.kind === 'inline' && flag.name === 'forward')
+    return (vm ? wantedPorts(vm) : source.forwards).map(portText);
   if (source.kind !== 'inline' || flag.name !== 'net') return presentTexts(spec, flag);
   return source.interfaces.map((card, at) => {
-    const given = vm ? [...cardAddresses(vm, at), vm.allocation.macs[at]] : [];
+    const given = vm ? [...cardAddresses(vm, at), vm.allocation.macs[at]].filter(Boolean) : [];
     return given.length === 0 ? cardPlace(card) : `${cardPlace(card)} (${given.join(', ')})`;
   });
 }
@@ -80,7 +100,13 @@ function effectsOf(before: Subject, after: Pick<Subject, 'spec' | 'vm'>): Findin
 /** The step for flags that follow from `subject`. n3xd refuses it if the subject has changed since it was read. */
 export function updateStep(subject: Subject, flags: Flags, rebuild?: true): Step {
   const { name, spec: present, vm, generation: ifGeneration } = subject;
-  const line = lineOf('vm update', [name], { ...flags, rebuild });
+  const atNextStart = subject.when === 'nextStart' || undefined;
+  // Any further change of hardware brings the pending ones along.
+  const onlyApplies = subject.when === 'now' && vm?.pending !== undefined && Object.keys(flags).length === 0;
+  const when = atNextStart ? 'nextStart' : onlyApplies ? 'now' : undefined;
+  const line = onlyApplies
+    ? lineOf('vm restart', [name])
+    : lineOf('vm update', [name], { ...flags, rebuild, atNextStart });
   const params = { name };
   const next = async () => {
     const asked = await checkedSpec(changedSpec(present, name, flags, NO_FILES));
@@ -90,6 +116,9 @@ export function updateStep(subject: Subject, flags: Flags, rebuild?: true): Step
     const input = async () => ({ params, body: { template: await next(), rebuild, ifGeneration } });
     return step(line, 'updateSet', input, ({ set }) => effectsOf(subject, { spec: set.template }));
   }
-  const input = async () => ({ params, body: { spec: await next(), rebuild, ifGeneration } });
-  return step(line, 'updateVm', input, (answer) => effectsOf(subject, { spec: answer.vm.spec, vm: answer.vm }));
+  const input = async () => ({ params, body: { spec: await next(), rebuild, when, ifGeneration } as const });
+  return step(line, 'updateVm', input, (answer) => {
+    const after = asWanted(answer.vm);
+    return effectsOf(subject, { spec: after.spec, vm: after });
+  });
 }

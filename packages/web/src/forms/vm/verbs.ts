@@ -51,12 +51,14 @@ export const snapshot = (vm: string): Form => ({
 export const restoreSnapshot = ({ vm, id, name }: SnapshotView): Form => ({
   title: `Restore ${vm} to ${name}`,
   submit: 'Restore',
-  intro: 'The VM must be stopped, and stays so. Nothing is overwritten: its present volumes are kept, detached.',
+  intro:
+    'A VM that runs shuts down for this, and starts again. Nothing is overwritten: its present volumes are kept, detached.',
+  disrupts: true,
   fields: () => [{ name: 'keepBuild', label: 'Restore only the data, and keep its present settings', type: 'check' }],
   steps: ({ keepBuild }) => [
     step(lineOf('snapshot restore', [vm, id], { keepBuild: checked(keepBuild) }), 'restoreVm', () => ({
       params: { name: vm },
-      body: { snapshot: id, withBuild: !keepBuild },
+      body: { snapshot: id, withBuild: !keepBuild, restart: true },
     })),
   ],
 });

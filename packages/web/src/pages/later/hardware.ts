@@ -1,4 +1,5 @@
 /** The tab Hardware of a VM: each part with its present value, and the forms that change it. */
+
 import { cardAddresses, cardPlace, portText } from '@n3x/cli/sdk/texts/attachment-text';
 import { filesText } from '@n3x/cli/sdk/texts/guest-text';
 import { bootOrderText, FIRMWARE_NAMES } from '@n3x/cli/sdk/texts/machine-text';
@@ -12,6 +13,7 @@ import type { InlineSource } from '@n3x/core/model/vm';
 import { h } from 'preact';
 import { call, LOCAL } from '../../api/client.ts';
 import type { List, Part } from '../../forms/catalogue.ts';
+import { asWanted, wantedPorts } from '../../forms/vm/wanted.ts';
 import { useRead } from '../../live/reading.ts';
 import { action } from '../../parts/action.ts';
 import { box, card, code, dim, link, notice, type View } from '../../parts/elements.ts';
@@ -57,11 +59,25 @@ function section(title: string, buttons: View, rows: readonly Row[], without = '
   );
 }
 
+/** The last words of the fields that each row shows. */
+const PART_FIELDS: Readonly<Record<Part, readonly string[]>> = {
+  Processors: ['vcpu', 'cpu'],
+  Memory: ['memoryMib'],
+  Firmware: ['firmware', 'tpm'],
+  'Boot order': ['order'],
+  Machine: ['hypervisor', 'machine', 'os', 'hardware'],
+  'Disk settings': ['diskBus', 'diskCache', 'diskMibPerSecond', 'diskIops'],
+  'Card model': ['nic', 'netQueues'],
+};
+
+const pendingMark = ({ pending }: VmView, fields: readonly string[]): View =>
+  pending?.fields.some((field) => fields.includes(field.split('.').at(-1) ?? '')) && 'from the next start';
+
 function systemRows(vm: VmView, source: InlineSource): Row[] {
   const { boot, hypervisor, diskCache, diskMibPerSecond, diskIops } = source;
   const row = (part: Part, first: View, ...others: View[]): Row => [
     part,
-    detailed(first, ...others),
+    detailed(first, ...others, pendingMark(vm, PART_FIELDS[part])),
     updateButton(vm, 'Edit', part, (forms) => forms.editPart(vm, part)),
   ];
   const isQemu = hypervisor === 'qemu';
@@ -176,7 +192,11 @@ function cards(vm: VmView, { interfaces }: InlineSource): View {
     const about = `card ${at + 1}`;
     return [
       `Card ${at + 1}`,
-      detailed(cardPlace(one), code(cardAddresses(vm, at).join(', ')), code(vm.allocation.macs[at])),
+      detailed(
+        cardPlace(one),
+        code(cardAddresses(vm, at).join(', ')),
+        vm.allocation.macs[at] ? code(vm.allocation.macs[at]) : 'from the next start',
+      ),
       [updateButton(vm, 'Edit', about, (forms) => forms.editCard(vm, at)), removeButton(vm, 'net', at, about)],
     ];
   });
@@ -185,16 +205,19 @@ function cards(vm: VmView, { interfaces }: InlineSource): View {
 }
 
 function ports(vm: VmView, { forwards }: InlineSource): View {
-  const rows = vm.ports.map((one, at): Row => {
+  const rows = wantedPorts(vm).map((one, at): Row => {
     const { hostPort, clusterPort, guestPort, protocol } = one;
     const about = `port ${portText(one)}`;
-    const outer = clusterPort ? `${clusterPort} of the virtual IP` : `${hostPort} of ${vm.hostName ?? 'its host'}`;
+    const outer = clusterPort
+      ? `${clusterPort} of the virtual IP`
+      : `${hostPort === undefined ? '' : `${hostPort} `}of ${vm.hostName ?? 'its host'}`;
     const isAutomatic = !clusterPort && forwards[at]?.hostPort === undefined;
     return [
       portText(one),
       detailed(
         `${protocol.toUpperCase()} port ${outer} leads to port ${guestPort} of the guest`,
         isAutomatic && 'chosen by n3x',
+        !vm.ports.some((old) => portText(old) === portText(one)) && 'from the next start',
       ),
       [updateButton(vm, 'Edit', about, (forms) => forms.editPort(vm, at)), removeButton(vm, 'forward', at, about)],
     ];
@@ -252,7 +275,8 @@ function ofFlake(vm: VmView, { ref, attribute, networks = [] }: Exclude<VmView['
 }
 
 /** The tab. */
-export function Hardware({ vm }: { vm: VmView }): View {
+export function Hardware({ vm: present }: { vm: VmView }): View {
+  const vm = asWanted(present);
   const { memberOf, collection, spec } = vm;
   const { source } = spec;
   return box(

@@ -52,6 +52,7 @@ const Screen = onDemand<{ vm: VmView; runs: boolean }>('screen', async () => (aw
 const Guest = onDemand<{ guest: GuestReport }>(null, async () => (await import('../later/guest.ts')).Guest);
 const Summary = onDemand<SummaryProps>('summary', async () => (await import('../later/vm-summary.ts')).Summary);
 const Hardware = onDemand<{ vm: VmView }>(null, async () => (await import('../later/hardware.ts')).Hardware);
+const Pending = onDemand<{ vm: VmView }>(null, async () => (await import('../later/pending.ts')).Pending);
 const Backups = onDemand<{ vm: string }>(null, async () => (await import('../later/pages.ts')).Backups);
 
 const hasProcess = ({ phase, status }: VmView) =>
@@ -113,6 +114,7 @@ function reasons(vm: VmView): View {
         box('reason', lacksPart ? prose(status.message) : status.message),
         hasLog && link(`/vms/${name}?tab=logs&log=${log}`, `Read the ${log} log`),
       ),
+    vm.pending && h(Pending, { vm }),
     movingTo && notice('busy', `It moves to ${movingTo}`, moveText(vm), moveMeter(vm)),
     moveFailure && notice('warn', 'Its last move failed', moveFailure.message),
     overQuota && notice('warn', 'It exceeds a quota', overQuota),

@@ -271,17 +271,26 @@ export class DirectSupervisor implements Supervisor {
     if (marked.length > 0) await fence.spare(name, marked);
   }
 
-  async keepFenced(name: string, { run }: Marker, rules: UnitRules): Promise<void> {
+  async keepFenced(name: string, { run }: Marker, rules: UnitRules, isChanging = false): Promise<boolean> {
     const { fence } = this.#options;
-    const { fenced } = rules;
+    const process =
+      run?.pid == null || run.startTicks === null ? undefined : { pid: run.pid, startTicks: run.startTicks };
+    // A listed process that may not be frozen is killed. So that permission comes first, and goes last.
+    if (process !== undefined && !rules.fenced) await this.#unfence(name, process);
     await fence.keepFreezing(name, freezable(run, rules));
-    if (run?.pid == null || run.startTicks === null) return;
-    const process = { pid: run.pid, startTicks: run.startTicks };
-    if (fenced && fence.knows('spared', String(run.pid))) await fence.unspare(run.pid);
-    if (fenced ? fence.knows('processes', name) : fence.knows('spared', String(run.pid))) return;
-    if (!fenced) return await this.#spare(name, [process]);
-    // A process that was started under the watchdog carries its mark. A process that was taken over must be listed.
-    if (!(await carries(run.pid, FENCE_VARIABLE, fence.id))) await fence.listProcess(name, process);
+    if (process === undefined || !rules.fenced) return process !== undefined;
+    if (fence.knows('spared', String(process.pid))) await fence.unspare(process.pid);
+    if (fence.knowsProcess(name, process)) return true;
+    // A process that was started under the watchdog carries its mark. Any other must be listed, and so must one that was spared.
+    if (isChanging || !(await carries(process.pid, FENCE_VARIABLE, fence.id))) await fence.listProcess(name, process);
+    return true;
+  }
+
+  async #unfence(name: string, process: ListedProcess): Promise<void> {
+    const { fence } = this.#options;
+    if (fence.knows('spared', String(process.pid))) return;
+    await this.#spare(name, [process]);
+    if (fence.knows('processes', name)) await fence.unlistProcess(name);
   }
 
   /** The only process of a microVM without a marker. */

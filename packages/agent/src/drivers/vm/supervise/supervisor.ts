@@ -51,10 +51,10 @@ export interface Supervisor {
   /** Releases the process of a VM that n3x no longer manages. The process keeps running. */
   letGo(name: string, run: Run | null): Promise<void>;
   /**
-   * Restores the registration of a running VM with the fencing watchdog, in case the host has lost it. Call it
-   * repeatedly.
+   * Registers a running VM with the fencing watchdog, or takes it off. Call it repeatedly, in case the host has lost
+   * that. Resolves with whether the rules are in force. `isChanging`: the process may have begun under other rules.
    */
-  keepFenced(name: string, marker: Marker, rules: UnitRules): Promise<void>;
+  keepFenced(name: string, marker: Marker, rules: UnitRules, isChanging?: boolean): Promise<boolean>;
   /** Removes the host's settings for a VM that is being removed. */
   forget(name: string): Promise<void>;
   /** The console output since the current start. Only the end of it when it is long. */

@@ -295,7 +295,7 @@ export class SystemdSupervisor implements Supervisor {
     await this.forget(name);
   }
 
-  async keepFenced(name: string, { run }: Marker, rules: UnitRules): Promise<void> {
+  async keepFenced(name: string, { run }: Marker, rules: UnitRules): Promise<boolean> {
     const { fenced } = rules;
     const unit = unitOf(name);
     if (fenced) await this.#listMain(name, run);
@@ -304,6 +304,7 @@ export class SystemdSupervisor implements Supervisor {
     // Only the drop-in keeps systemd from continuing a frozen process.
     await this.#fence.keepFreezing(name, why === undefined ? freezable(run, rules) : undefined);
     if (why !== undefined) this.#log('microvm.unitNotChanged', { vm: name, error: why });
+    return why === undefined;
   }
 
   /** Tells the watchdog which process is the VM's, so that it can say whether it has ended that. */

@@ -195,9 +195,10 @@ const READERS: Readonly<Record<DeclaredKind, Reader>> = {
     mappings: Object.entries(Object(hosts)).map(mappingOf),
     projects: [grant].flat(),
   }),
-  vm: async (name, { power, protected: isProtected, protection }, flags) => ({
+  vm: async (name, { power, atNextStart, protected: isProtected, protection }, flags) => ({
     spec: await specOf(name, flags),
     power,
+    atNextStart: atNextStart || undefined,
     protected: isProtected || undefined,
     volumes:
       protection && Object.fromEntries(Object.entries(protection).map(([volume, one]) => [volume, protectionOf(one)])),

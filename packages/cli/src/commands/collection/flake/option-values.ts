@@ -175,7 +175,13 @@ function ofObject(options: readonly FlakeOption[], object: Declaration): Values 
     case 'vm': {
       const { spec, power, volumes } = object;
       const protection = volumes && sorted(Object.entries(volumes).map(([name, one]) => [name, ofProtection(one)]));
-      return { ...ofSpec(options, spec), power, protected: object.protected, protection };
+      return {
+        ...ofSpec(options, spec),
+        power,
+        atNextStart: object.atNextStart,
+        protected: object.protected,
+        protection,
+      };
     }
     case 'vmset': {
       const { template, replicas, maxUnavailable, onFailure, power } = object;

@@ -226,6 +226,11 @@ function optionsByKind(program: Command): Record<DeclaredKind, [name: string, op
         ...of('vm create', { ...OF_VM, count: null, maxUnavailable: null, onFailure: null }),
         POWER,
         {
+          name: 'atNextStart',
+          type: 'bool',
+          help: 'an apply does not restart its guest: changes that need it stay pending until the next start',
+        },
+        {
           name: 'protected',
           type: 'bool',
           help: 'nobody can delete it or its data; only `n3xctl vm unprotect` ends that',

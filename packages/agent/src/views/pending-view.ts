@@ -1,0 +1,28 @@
+import type { VmView } from '@n3x/core/api/schemas';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { lateVolumes, plugProblem } from '@n3x/core/model/hot-plug';
+import { wantedSpec } from '@n3x/core/model/pending';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { pendingProblem } from '@n3x/core/notes/pending';
+
+/** The names of the new volumes that its guest cannot get while it runs. */
+function waitingVolumes(vm: Vm): string[] {
+  const { spec, status, power } = vm;
+  const late = lateVolumes(vm, status.bootedRunner);
+  if (late.length === 0 || spec.source.kind !== 'inline' || power !== 'running') return [];
+  const { source } = spec;
+  return vmVolumes(vm).flatMap(({ uid, name }) => (late.includes(uid) && plugProblem(source, name) ? name : []));
+}
+
+/** All that a VM does not have yet. Undefined if nothing waits. */
+export function pendingView(state: ClusterState, vm: Vm): VmView['pending'] {
+  const volumes = waitingVolumes(vm);
+  if (vm.pending === undefined && volumes.length === 0) return undefined;
+  const problem = pendingProblem(state, vm);
+  return {
+    spec: wantedSpec(vm),
+    fields: vm.pending?.fields ?? [],
+    ...(volumes.length > 0 && { volumes }),
+    ...(problem !== undefined && { problem }),
+  };
+}

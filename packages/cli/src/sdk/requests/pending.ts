@@ -1,0 +1,78 @@
+/** The pending changes of a VM: their texts, and the requests that keep, apply or drop them. */
+import type { VmView } from '@n3x/core/api/schemas';
+import { FENCE_FIELDS, fieldWord, withFieldsOf } from '@n3x/core/model/pending';
+import type { VmSpec } from '@n3x/core/model/vm';
+import { UsageError } from '../errors/usage-error.ts';
+import { presentTexts } from './vm-flag-texts.ts';
+import { VM_FLAGS } from './vm-flags.ts';
+
+type Waiting = Pick<VmView, 'name' | 'spec' | 'pending'>;
+
+/** One pending change. */
+export interface PendingChange {
+  /** The word that `vm revert` takes. */
+  readonly name: string;
+  /** Such as `1G -> 8G`, or `adds 443`. */
+  readonly text: string;
+  readonly waitsFor: 'start' | 'fence';
+}
+
+const flagsOf = (field: string) => VM_FLAGS.filter(({ path }) => `${path.join('.')}.`.startsWith(`${field}.`));
+
+function changeText(before: VmSpec, after: VmSpec, field: string): string {
+  const sourceFlags = field.startsWith('source.') && before.source.kind === 'flake' ? ['flake', 'network'] : [];
+  const own = flagsOf(field);
+  const flags = own.length > 0 ? own : VM_FLAGS.filter(({ name }) => sourceFlags.includes(name));
+  const texts = flags.flatMap((flag) => {
+    const old = presentTexts(before, flag);
+    const next = presentTexts(after, flag);
+    if (old.join('\n') === next.join('\n')) return [];
+    if (!flag.form.repeats) return `${old[0] ?? 'default'} -> ${next[0] ?? 'default'}`;
+    const removed = old.filter((one) => !next.includes(one)).map((one) => `removes ${one}`);
+    return [...removed, ...next.filter((one) => !old.includes(one)).map((one) => `adds ${one}`)];
+  });
+  return texts.join(', ') || 'changes';
+}
+
+/** The pending changes of a VM, apart from its new volumes. */
+export function pendingChanges({ spec, pending }: Waiting): PendingChange[] {
+  return (pending?.fields ?? []).map((field) => ({
+    name: fieldWord(field),
+    text: changeText(spec, pending?.spec ?? spec, field),
+    waitsFor: FENCE_FIELDS.includes(field) ? 'fence' : 'start',
+  }));
+}
+
+/** A line for everything that waits. */
+export function pendingLines(vm: Waiting): string[] {
+  const { name, pending } = vm;
+  const changes = pendingChanges(vm);
+  const lines = [
+    ...changes.map((one) => `${one.name}: ${one.text}${one.waitsFor === 'fence' ? ', once its host confirms it' : ''}`),
+    ...(pending?.volumes ?? []).map((volume) => `volume ${volume}: new`),
+  ];
+  if (pending?.problem !== undefined) return [...lines, `not possible now: ${pending.problem}`];
+  const needsStart = pending?.volumes !== undefined || changes.some(({ waitsFor }) => waitsFor === 'start');
+  const drop = changes.length > 0 ? `, or drop with \`n3xctl vm revert ${name}\`` : '';
+  return needsStart ? [...lines, `apply with \`n3xctl vm restart ${name}\`${drop}`] : lines;
+}
+
+/** The spec without the pending changes with these names or flags, or without any. Throws `UsageError`. */
+export function revertedSpec(vm: Waiting, names: readonly string[]): VmSpec {
+  const { spec, pending } = vm;
+  const fields = pending?.fields ?? [];
+  const named = names.flatMap((name) => {
+    const isMeant = (field: string) =>
+      fieldWord(field) === name || flagsOf(field).some(({ long }) => long === `--${name}`);
+    // Neither of these can wait without the other.
+    if (fields.some((field) => isMeant(field) && FENCE_FIELDS.includes(field))) return FENCE_FIELDS;
+    if (fields.some(isMeant)) return fields.filter(isMeant);
+    if (pending?.volumes?.includes(name))
+      throw new UsageError(
+        `volume ${name} exists already: stop ${vm.name}, and run \`n3xctl volume detach ${vm.name}/${name}\``,
+      );
+    const others = fields.length === 0 ? 'nothing is pending' : `pending are ${fields.map(fieldWord).join(', ')}`;
+    throw new UsageError(`${vm.name} has no pending change of ${name}: ${others}`);
+  });
+  return names.length === 0 || pending === undefined ? spec : withFieldsOf(spec, named, pending.spec);
+}

@@ -1,0 +1,35 @@
+/** Keeps what waits on a VM in step with all other changes of it. So no other command needs code for that. */
+import { wantedSpec } from '../../model/pending.ts';
+import { isFenced, type Vm } from '../../model/vm.ts';
+import { inForce } from '../in-force.ts';
+import { settleRestore } from '../snapshot/restore-running.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { changedFields } from '../vm/spec-changes.ts';
+import { PENDING_SINCE, withPending } from '../vm/split-update.ts';
+import { settleFence } from './fence.ts';
+
+/** A rollback or a restore may have given the VM the value that was pending. */
+function forgetReached(tx: Transaction, before: Vm, vm: Vm): void {
+  if (vm.pending === undefined || vm.spec === before.spec) return;
+  const fields = changedFields(vm.spec, wantedSpec(vm));
+  if (fields.length < vm.pending.fields.length) tx.put(withPending(vm, { ...vm.pending, fields }));
+}
+
+/** Call this at the end of each command. */
+export function settlePending(tx: Transaction): void {
+  let changed: Vm[] | undefined;
+  for (const { before, object } of tx.changesSoFar()) {
+    if (before?.kind !== 'vm' || object?.kind !== 'vm') continue;
+    const waits = (object.pending ?? object.fenceChange ?? object.stoppedForRestore) !== undefined;
+    if (!waits && (before.spec === object.spec || !isFenced(before.spec) || isFenced(object.spec))) continue;
+    changed ??= [];
+    changed.push(before);
+  }
+  if (changed === undefined || !inForce(tx.state, PENDING_SINCE)) return;
+  for (const before of changed) {
+    for (const settle of [settleRestore, forgetReached, settleFence]) {
+      const vm = tx.state.vm(before.name);
+      if (vm !== undefined) settle(tx, before, vm);
+    }
+  }
+}

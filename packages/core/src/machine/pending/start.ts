@@ -1,0 +1,66 @@
+/**
+ * The next start is one that a user asks for: with a stop, a start, a restart, or an update that restarts the guest. The
+ * pending changes then become an ordinary update, with its trial and its way back. A start that nobody has asked for, as
+ * after a crash or a failover, must need neither a quorum nor a build. So it keeps the machine that is known to work.
+ */
+import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
+import { wantedSpec } from '../../model/pending.ts';
+import { type Vm, vmSpecSchema } from '../../model/vm.ts';
+import { aboutVm } from '../about.ts';
+import type { ClusterState } from '../state/state.ts';
+import { Transaction } from '../state/transaction.ts';
+import { no, type Verdict } from '../verdict.ts';
+import type { VmCommand } from '../vm/commands.ts';
+import { causesText } from '../vm/spec-changes.ts';
+import { awaitingStart } from '../vm/split-update.ts';
+import { applyVmUpdate, changeSpec, draftUpdate } from '../vm/update.ts';
+import { applyVmRestart, applyVmSetPower } from '../vm/vm.ts';
+
+/** The VM after its pending changes, or why they cannot take effect now. Nothing holds room for them. */
+export function draftPending(state: ClusterState, vm: Vm): { readonly vm: Vm } | { readonly error: ErrorBody } {
+  const spec = wantedSpec(vm);
+  // A rollback may have brought back a probe that needs what a pending change removes.
+  const [issue] = vmSpecSchema.safeParse(spec).error?.issues ?? [];
+  if (issue !== undefined) return { error: { code: ERROR_CODES.refused, message: issue.message } };
+  const draft = draftUpdate(new Transaction(state, state.index, 0), vm, { spec, isFenceConfirmed: true });
+  if ('vm' in draft) return draft;
+  return draft.refusal.ok ? { vm } : draft.refusal;
+}
+
+/** Call this after a request that ends the guest's process or starts one. A refusal leaves the changes pending. */
+function takePending(tx: Transaction, name: string, verdict: Verdict): Verdict {
+  const vm = verdict.ok && verdict.changed ? tx.state.vm(name) : undefined;
+  const fields = vm === undefined || vm.deleting ? [] : awaitingStart(vm);
+  if (vm === undefined || fields.length === 0) return verdict;
+  const draft = draftPending(tx.state, vm);
+  const taken = 'error' in draft ? draft : changeSpec(tx, vm, { spec: wantedSpec(vm), rebuild: false, when: 'now' });
+  if ('error' in taken) {
+    const message = `the change of ${causesText(fields)} stays pending: ${taken.error.message}`;
+    tx.event(aboutVm(name), 'StaysPending', message, 'warning');
+  }
+  return verdict;
+}
+
+/** `vmSetPower`. A stop takes the changes, so that the next start looks for the room that it really needs. */
+export function setPowerWithPending(tx: Transaction, command: VmCommand<'vmSetPower'>): Verdict {
+  return takePending(tx, command.name, applyVmSetPower(tx, command));
+}
+
+/** `vmUpdate`, which may start or stop the VM too. */
+export function updateWithPending(tx: Transaction, command: VmCommand<'vmUpdate'>): Verdict {
+  const { name, power } = command;
+  const isPowered = power !== undefined && power !== tx.state.vm(name)?.power;
+  const verdict = applyVmUpdate(tx, command);
+  return isPowered ? takePending(tx, name, verdict) : verdict;
+}
+
+/** `vmRestart`. A reboot that could not bring the changes is refused, except for a reset. */
+export function restartWithPending(tx: Transaction, command: VmCommand<'vmRestart'>): Verdict {
+  const { name, force } = command;
+  const vm = tx.state.vm(name);
+  const needsThem = vm?.power === 'running' && !vm.deleting && force !== true && awaitingStart(vm).length > 0;
+  const draft = needsThem ? draftPending(tx.state, vm) : undefined;
+  if (draft === undefined || 'vm' in draft) return takePending(tx, name, applyVmRestart(tx, command));
+  const wayOut = `To restart without them, first run \`n3xctl vm revert ${name}\``;
+  return no(draft.error.code, `the pending changes cannot take effect: ${draft.error.message}. ${wayOut}`, { name });
+}

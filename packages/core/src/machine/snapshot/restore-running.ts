@@ -1,0 +1,74 @@
+/**
+ * Restores a snapshot of a VM that runs: it shuts down, gets the volumes, and starts again. The log has each step, so
+ * the VM also starts again if the client is gone, or if the restore has become impossible meanwhile.
+ */
+import type { Vm } from '../../model/vm.ts';
+import { aboutVm } from '../about.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { done, unchanged, type Verdict } from '../verdict.ts';
+import { setPower } from '../vm/vm.ts';
+import { notStoppedRefusal } from '../volume/quiet.ts';
+import { volumeOf } from '../volume/volume-of.ts';
+import type { SnapshotCommand } from './commands.ts';
+import { restoreVolume, restoreWhole } from './restore.ts';
+
+type Restore = Omit<NonNullable<Vm['stoppedForRestore']>, 'epoch'>;
+
+function restore(tx: Transaction, { name }: Vm, { snapshot, volume, withBuild }: Restore, isTrial: boolean): Verdict {
+  return volume === undefined
+    ? restoreWhole(tx, { type: 'vmRestore', name, snapshot, withBuild }, isTrial)
+    : restoreVolume(tx, { type: 'volumeRestore', uid: volume, snapshot }, isTrial);
+}
+
+/** Undefined if the VM needs no stop. No guest is stopped for a restore that would be refused. */
+function stopFor(tx: Transaction, vm: Vm | undefined, wanted: Restore): Verdict | undefined {
+  if (vm?.power !== 'running' || vm.assignment === null) return undefined;
+  const trial = restore(tx, vm, wanted, true);
+  if (!trial.ok) return trial;
+  const stopped = setPower(tx, { ...vm, stoppedForRestore: { ...wanted, epoch: vm.assignment.epoch } }, 'stopped');
+  return stopped.ok ? done({ stops: vm.name }) : stopped;
+}
+
+/** `vmRestore`. */
+export function applyVmRestore(tx: Transaction, command: SnapshotCommand<'vmRestore'>): Verdict {
+  const { name, snapshot, withBuild, restart } = command;
+  const vm = restart === true ? tx.state.vm(name) : undefined;
+  return stopFor(tx, vm, { snapshot, ...(withBuild && { withBuild }) }) ?? restoreWhole(tx, command);
+}
+
+/** `volumeRestore`. */
+export function applyVolumeRestore(tx: Transaction, command: SnapshotCommand<'volumeRestore'>): Verdict {
+  const { uid, snapshot, as, restart } = command;
+  const vm = restart === true && as === undefined ? volumeOf(tx.state, uid)?.vm : undefined;
+  return stopFor(tx, vm, { snapshot, volume: uid }) ?? restoreVolume(tx, command);
+}
+
+/** Ends the stop. `failure`: why the VM has not got the volumes. */
+function startAgain(tx: Transaction, name: string, failure: string | undefined): void {
+  const found = tx.state.vm(name);
+  if (found === undefined) return;
+  const { stoppedForRestore: _, ...rest } = found;
+  const vm = tx.put<Vm>(rest);
+  if (failure !== undefined) tx.event(aboutVm(name), 'RestoreFailed', `keeps its present data: ${failure}`, 'error');
+  const started = vm.deleting || vm.power === 'running' ? unchanged() : setPower(tx, vm, 'running');
+  if (!started.ok) tx.event(aboutVm(name), 'StaysStopped', `does not start again: ${started.error.message}`, 'error');
+}
+
+/** `vmStoppedForRestore`. */
+export function applyVmStoppedForRestore(tx: Transaction, command: SnapshotCommand<'vmStoppedForRestore'>): Verdict {
+  const vm = tx.state.vm(command.name);
+  if (vm?.uid !== command.uid || vm.assignment?.hostId !== command.hostId) return unchanged();
+  if (vm.stoppedForRestore === undefined || notStoppedRefusal(tx.state, vm, '') !== undefined) return unchanged();
+  const verdict = restore(tx, vm, vm.stoppedForRestore, false);
+  startAgain(tx, vm.name, verdict.ok ? undefined : verdict.error.message);
+  return done();
+}
+
+/** Gives the restore up when its VM was started, deleted or taken off its host. */
+export function settleRestore(tx: Transaction, _before: Vm, vm: Vm): void {
+  const { name, power, deleting, assignment, stoppedForRestore } = vm;
+  if (stoppedForRestore === undefined) return;
+  if (deleting) startAgain(tx, name, undefined);
+  else if (power === 'running') startAgain(tx, name, 'it was started before the restore');
+  else if (assignment?.epoch !== stoppedForRestore.epoch) startAgain(tx, name, 'it left its host before the restore');
+}

@@ -1,0 +1,93 @@
+/** Divides an update into the part that takes effect now, and the part that stays pending. */
+import { FENCE_FIELDS, wantedSpec, withFieldsOf } from '../../model/pending.ts';
+import { switchObstacle } from '../../model/switching.ts';
+import { isFenced, type Vm, type VmSpec } from '../../model/vm.ts';
+import { VM_FIELDS } from '../../model/vm-fields/table.ts';
+import { inForce } from '../in-force.ts';
+import type { ClusterState } from '../state/state.ts';
+import { notStoppedRefusal } from '../volume/quiet.ts';
+import type { VmCommand } from './commands.ts';
+import { buildCauses, changedFields, rebootCauses } from './spec-changes.ts';
+
+/** The command format from which changes can be pending. */
+export const PENDING_SINCE = 8;
+
+/** An update. Its spec is all that the user wants, so a pending change that it lacks is dropped. */
+export type Asked = Pick<VmCommand<'vmUpdate'>, 'spec' | 'rebuild' | 'when'>;
+
+/** The two parts of an update. */
+export interface Split {
+  /** The spec that the VM gets now. */
+  readonly now: VmSpec;
+  readonly pending?: Vm['pending'];
+}
+
+const SUIT_BUILD = VM_FIELDS.filter(({ suitsBuild }) => suitsBuild).map(({ path }) => path.join('.'));
+
+/** Whether its host may have a process of it. */
+export function mayRun(state: ClusterState, vm: Vm): boolean {
+  return vm.assignment !== null && notStoppedRefusal(state, vm, '') !== undefined;
+}
+
+/** A VM that is stopped, or has never had a host, has no guest to leave alone. */
+function canWait({ power, assignment, takenFrom, pending }: Vm): boolean {
+  return power === 'running' && (assignment ?? takenFrom ?? pending) !== undefined;
+}
+
+/** Whether the change from `wanted` restarts the guest, as far as the specs tell. */
+function restarts(wanted: VmSpec, { spec, rebuild }: Asked, causes: readonly string[]): boolean {
+  if (causes.length === 0 && !rebuild) return false;
+  const switches = spec.switch === true && switchObstacle(spec) === undefined;
+  return !switches || rebootCauses(wanted, spec).some((field) => causes.includes(field));
+}
+
+/** The fields that wait for the next start. */
+function waitingFields(vm: Vm, asked: Asked): string[] {
+  const { spec, when } = asked;
+  const waits = when === 'nextStart' && canWait(vm);
+  if (when === 'now' || (!waits && vm.pending === undefined)) return [];
+  const causes = buildCauses(vm.spec, spec);
+  const wanted = wantedSpec(vm);
+  const fresh = changedFields(wanted, spec);
+  const freshCauses = causes.filter((field) => fresh.includes(field));
+  // That restart is the next start.
+  if (!waits && restarts(wanted, asked, freshCauses)) return [];
+  const waiting = changedFields(vm.spec, spec).filter((field) =>
+    fresh.includes(field)
+      ? waits && (causes.includes(field) || SUIT_BUILD.includes(field))
+      : !FENCE_FIELDS.includes(field),
+  );
+  return waiting.some((field) => causes.includes(field)) ? waiting : [];
+}
+
+/** A guest that may run gets its failover only when its host has confirmed the fence. */
+function withoutNewFence(state: ClusterState, vm: Vm, spec: VmSpec): VmSpec {
+  if (!isFenced(spec) || isFenced(vm.spec) || !inForce(state, PENDING_SINCE) || !mayRun(state, vm)) return spec;
+  const unfenced = withFieldsOf(vm.spec, FENCE_FIELDS, spec);
+  // Other settings may have changed the default.
+  return isFenced(unfenced) ? { ...unfenced, failover: 'off' } : unfenced;
+}
+
+/** Divides an update. It refuses nothing. */
+export function splitUpdate(state: ClusterState, vm: Vm, asked: Asked): Split {
+  const { spec } = asked;
+  const waiting = waitingFields(vm, asked);
+  const now = withoutNewFence(state, vm, waiting.length === 0 ? spec : withFieldsOf(vm.spec, waiting, spec));
+  return now === spec ? { now } : { now, pending: { spec, fields: changedFields(now, spec) } };
+}
+
+/** The VM with other pending changes, or without any. */
+export function withPending({ pending: _, ...vm }: Vm, pending: Vm['pending']): Vm {
+  return pending === undefined || pending.fields.length === 0 ? vm : { ...vm, pending };
+}
+
+/** The pending changes that wait for a start. */
+export function awaitingStart(vm: Vm): string[] {
+  const fields = vm.pending === undefined ? [] : changedFields(vm.spec, wantedSpec(vm));
+  return fields.filter((field) => !FENCE_FIELDS.includes(field));
+}
+
+/** Whether it gets its failover as soon as its host has confirmed the fence. */
+export function awaitsFence({ spec, pending }: Vm): boolean {
+  return pending?.fields.some((field) => FENCE_FIELDS.includes(field)) === true && !isFenced(spec);
+}

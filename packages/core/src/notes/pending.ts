@@ -1,0 +1,57 @@
+/** What a request does to the pending changes of a VM, and what still waits afterwards. */
+import { draftPending } from '../machine/pending/start.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import { causesText, changedFields } from '../machine/vm/spec-changes.ts';
+import { awaitingStart, awaitsFence } from '../machine/vm/split-update.ts';
+import type { Note } from '../model/note.ts';
+import { wantedSpec } from '../model/pending.ts';
+import type { Vm } from '../model/vm.ts';
+
+/** The VM as it will be after its pending changes. Notes on their consequences are given when they are requested. */
+export function afterPending(state: ClusterState, vm: Vm): Vm {
+  if (vm.pending === undefined) return vm;
+  const draft = draftPending(state, vm);
+  return 'vm' in draft ? draft.vm : { ...vm, spec: wantedSpec(vm) };
+}
+
+/** Why the changes that wait for a start could not take effect now. A migration only delays them. */
+export function pendingProblem(state: ClusterState, vm: Vm): string | undefined {
+  const draft = awaitingStart(vm).length > 0 && vm.moving === undefined ? draftPending(state, vm) : undefined;
+  return draft !== undefined && 'error' in draft ? draft.error.message : undefined;
+}
+
+function* endedNotes(before: Vm, after: Vm): Generator<Note> {
+  const { name } = after;
+  const asked = changedFields(wantedSpec(before), wantedSpec(after));
+  const changed = changedFields(before.spec, after.spec);
+  const ended = (before.pending?.fields ?? []).filter((field) => after.pending?.fields.includes(field) !== true);
+  const taken = ended.filter((field) => !asked.includes(field) && changed.includes(field));
+  const dropped = ended.filter((field) => asked.includes(field) && !changed.includes(field));
+  if (taken.length > 0)
+    yield { code: 'PendingTaken', message: `${name} also gets its pending change of ${causesText(taken)}` };
+  if (dropped.length > 0)
+    yield { code: 'PendingDropped', message: `the pending change of ${causesText(dropped)} of ${name} is dropped` };
+}
+
+/** `state` has the change. */
+export function pendingNotes(state: ClusterState, before: Vm, after: Vm): Note[] {
+  if ((before.pending ?? after.pending) === undefined) return [];
+  const { name } = after;
+  const notes = [...endedNotes(before, after)];
+  const fields = awaitingStart(after);
+  if (fields.length > 0) {
+    const verb = after.power === 'running' ? 'restart' : 'start';
+    const ways = `\`n3xctl vm ${verb} ${name}\` applies it, and \`n3xctl vm revert ${name}\` drops it`;
+    notes.push({
+      code: 'ChangesPending',
+      message: `the change of ${causesText(fields)} waits for the next start: ${ways}`,
+    });
+  }
+  const problem = pendingProblem(state, after);
+  if (problem !== undefined) notes.push({ code: 'PendingBlocked', message: `it cannot take effect now: ${problem}` });
+  if (awaitsFence(after)) {
+    const message = `${name} needs no restart for its failover, which begins once its host has confirmed the fencing watchdog`;
+    notes.push({ code: 'AwaitsFence', message });
+  }
+  return notes;
+}

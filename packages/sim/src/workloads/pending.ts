@@ -1,0 +1,143 @@
+/** The parts of a run with changes that wait: their users, and faults that aim at each step of a new fence. */
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { ObjectChange } from '@n3x/core/model/object';
+import { wantedSpec } from '@n3x/core/model/pending';
+import { isFenced, type Vm, vmSpecSchema } from '@n3x/core/model/vm';
+import { PendingRules } from '../checkers/pending.ts';
+import type { AppliedProposal } from '../checkers/reference-machine.ts';
+import type { Trace } from '../trace/trace.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import { Asker, type Pick } from './asker.ts';
+import type { Parts } from './parts.ts';
+
+/** VMs with a volume, which are restored while they run. The users of live migrations bring others. */
+const DESKS = 2;
+/** One in so many steps of a fence meets a fault. */
+const FAULT_ODDS = 8;
+/** The longest fault in ms. That is longer than a lease. */
+const FAULT_MS = 12_000;
+/** Each request asks for another size of memory, from this one on. */
+const FIRST_MIB = 65;
+
+type Asked = Extract<
+  Command,
+  { type: 'vmCreate' | 'vmUpdate' | 'vmRestart' | 'vmSetPower' | 'vmRollback' | 'vmSnapshot' | 'vmRestore' }
+>;
+
+function restoreOf(state: ClusterState, { name }: Vm, pick: Pick): Asked {
+  const taken = [...state.table('snapshot').all()].filter(({ vm, moment }) => vm === name && moment !== undefined);
+  const snapshot = pick(taken)?.id;
+  return snapshot === undefined ? { type: 'vmSnapshot', name } : { type: 'vmRestore', name, snapshot, restart: true };
+}
+
+/** What a run needs to exercise and check changes that wait. */
+export class PendingParts implements Parts {
+  readonly observer: PendingRules;
+  readonly rules: Parts['rules'];
+  readonly #world: () => World;
+  readonly #random: Random;
+  #nextMib = FIRST_MIB;
+  #users: Asker<Asked> | undefined;
+  #trace: Trace | undefined;
+  /** Ends the fault that goes on. */
+  #repair: (() => void) | undefined;
+
+  constructor(world: () => World, random: Random) {
+    this.#world = world;
+    this.#random = random;
+    this.observer = new PendingRules(world);
+    this.rules = { counts: this.observer.counts, applied: (changes, applied) => this.#applied(changes, applied) };
+  }
+
+  around(inner: Tampering): Tampering {
+    return inner;
+  }
+
+  start(trace: Trace): void {
+    this.#trace = trace;
+    this.#users = new Asker(this.#world(), this.#random, trace, {
+      name: 'pending',
+      pauseMs: 400,
+      choose: (state, _through, pick) => [this.#choose(state, pick) ?? []].flat(),
+      text: ({ type, name }) => `asks for ${type} of ${name}`,
+    });
+    this.#users.start();
+  }
+
+  finish(): void {
+    this.#users?.finish();
+    this.#trace = undefined;
+    this.#repair?.();
+  }
+
+  whyNotSettled(state: ClusterState): string | undefined {
+    return this.observer.whyNotSettled(state);
+  }
+
+  #choose(state: ClusterState, pick: Pick): Asked | undefined {
+    const random = this.#random;
+    const desk = `desk-${random.below(DESKS)}`;
+    if (state.vm(desk) === undefined) {
+      const source = { kind: 'inline', volumes: [{ name: 'data', sizeMib: 8 }] };
+      const spec = vmSpecSchema.parse({ source, memoryMib: 64, failover: 'stay' });
+      return { type: 'vmCreate', name: desk, uid: `d${random.below(2 ** 30)}`, spec, power: 'running' };
+    }
+    const all = [...state.vms()];
+    // The next request should often come between two steps of a fence.
+    const vm = (random.below(3) === 0 ? pick(all.filter(({ fenceChange }) => fenceChange)) : undefined) ?? pick(all);
+    if (vm === undefined) return undefined;
+    const { name, generation: ifGeneration } = vm;
+    const wanted = wantedSpec(vm);
+    const update = { type: 'vmUpdate', name, rebuild: false, ifGeneration } as const;
+    const kind = random.below(20);
+    if (vm.power === 'stopped' || kind === 0) {
+      const power = vm.power === 'stopped' ? 'running' : 'stopped';
+      return vm.stoppedForRestore !== undefined && kind > 4 ? undefined : { type: 'vmSetPower', name, power };
+    }
+    if (kind < 3) return { type: 'vmRestart', name };
+    if (kind < 8) return { ...update, spec: { ...wanted, memoryMib: this.#nextMib++ }, when: 'nextStart' };
+    if (kind < 10) return { ...update, spec: { ...wanted, labels: { turn: String(random.below(9)) } } };
+    if (kind === 10) return { ...update, spec: vm.spec };
+    if (kind === 11 && wanted.source.kind === 'inline')
+      return { ...update, spec: { ...wanted, source: { ...wanted.source, diskIops: 100 + random.below(900) } } };
+    if (kind === 12) return { type: 'vmRollback', name };
+    if (name.startsWith('desk')) return restoreOf(state, vm, pick);
+    return { ...update, spec: { ...wanted, failover: isFenced(wanted) ? 'off' : 'restart' } };
+  }
+
+  #applied(changes: readonly ObjectChange[], applied: AppliedProposal | undefined): void {
+    this.observer.applied(changes, applied);
+    for (const { before, object } of changes) {
+      if (before?.kind !== 'vm' || object?.kind !== 'vm') continue;
+      if (before.fenceChange?.index !== object.fenceChange?.index) this.#strike(object);
+    }
+  }
+
+  /** Kills the daemon of a guest, or cuts it off from the quorum. One fault at a time, beside the profile's faults. */
+  #strike({ name, assignment }: Vm): void {
+    const random = this.#random;
+    const { timeline, network } = this.#world();
+    const host = this.#world().hostById(assignment?.hostId ?? 0);
+    if (host === undefined || this.#repair !== undefined || random.below(FAULT_ODDS) > 0) return;
+    this.#repair = () => {
+      this.#repair = undefined;
+    };
+    // No host can crash in the middle of an entry.
+    timeline.after(random.below(20), () => {
+      if (this.#trace === undefined || !host.isUp) return this.#repair?.();
+      const isCut = random.below(3) > 0;
+      const text = `${host.name} loses its ${isCut ? 'links' : 'daemon'} while the fence of ${name} changes`;
+      this.#trace.record({ type: 'note', text });
+      if (!isCut) host.crash('process');
+      const repair = isCut ? network.block((from, to) => from === host.id || to === host.id) : () => host.start();
+      this.#repair = () => {
+        this.#repair = undefined;
+        repair();
+      };
+      timeline.after(100 + random.below(FAULT_MS), () => this.#repair?.());
+    });
+  }
+}
