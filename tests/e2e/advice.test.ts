@@ -69,9 +69,7 @@ await t.test('vm show', async (t) => {
 await t.test('refusals about a VM and its disks', async (t) => {
   await all('vm stop web --wait');
   await overcome(t, 'vm restart web');
-  await all('vm start web --wait');
-  await overcome(t, 'vm update web --failover restart');
-  await all('vm update web --failover off', 'volume create web data:4M', 'vm start web --wait');
+  await all('vm stop web --wait', 'volume create web data:4M', 'vm start web --wait');
   await overcome(t, 'volume detach web/data');
   await all(`vm create cheap ${OWN} --disposable --no-start`);
   await overcome(t, 'vm protect cheap');

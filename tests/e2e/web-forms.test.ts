@@ -88,6 +88,7 @@ await t.test('VMs are created and changed', { timeout }, async (t) => {
   await me.follow('Hardware', '.tabs');
   await me.press('Edit Memory');
   await me.fill({ Memory: '3G' });
+  await me.tick('Now, with a restart');
   t.same((await me.submit('memory', /restarts.*Memory: 512M → 3G/)).lines, ['n3xctl vm update web --memory 3G']);
   t.same(me.errors, []);
 });
@@ -102,7 +103,7 @@ await t.test('a member changes the own project, on a phone', { timeout }, async 
   t.match((await me.submit('create-member', /Placement/)).lines, ['vm create shop.till']);
   await show(me.page, '/vms/shop.db?tab=snapshots');
   await me.press('Restore');
-  t.match(await me.dryRun(), /would fail.*stop/);
+  t.match(await me.dryRun(), /shuts down for the restore, and then starts again/);
   await me.page.keyboard.press('Escape');
   t.equal(await me.page.locator(':focus').textContent(), 'Restore');
   data.stop('shop.db');

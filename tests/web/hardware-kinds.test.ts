@@ -39,6 +39,7 @@ await t.test('the changes of somebody else stay', { timeout }, async (t) => {
   await me.fill({ 'Guest port': 'https' });
   t.match(await me.dryRun(), /would fail"https" is not/);
   await me.fill({ 'Guest port': '443', 'Host port': '8443' });
+  await me.tick('Now, with a restart');
   t.match(await me.dryRun(), 'restarts');
   await ctl('vm update web --forward 8080:80 --forward 5353:53/udp');
   t.equal(await me.attempt(), '');

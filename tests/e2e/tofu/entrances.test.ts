@@ -110,11 +110,13 @@ const CHANGES: (readonly [string, string, Declared, ...(NoteCode | `N3X_${string
   [...userData('#cloud-config packages: [nginx]\n'), 'N3X_INVALID'],
   ['--ssh-key', CUT_KEY, web({ source: { sshKeys: [CUT_KEY] } }), 'N3X_INVALID'],
   ['--cloud-init', 'off', web({ boot: { cloudInit: false } }), 'N3X_INVALID'],
-  ['--failover', 'restart', web({ spec: { failover: 'restart' } }), 'N3X_REFUSED'],
+  ['--failover', 'restart', web({ spec: { failover: 'restart' } }), 'AwaitsFence'],
+  ['--host', 'n2', web({ spec: { placement: { host: 'n2' } } }), 'N3X_REFUSED'],
 ];
 
 async function edit(t: Test, me: Person, flag: string, value: string): Promise<Said> {
   await me.press(flag === '--nic' ? 'Edit Card model' : 'Edit');
+  if (flag === '--nic') await me.tick('Now, with a restart');
   const field = me.page.locator(`#field-${VM_FLAGS.find(({ long }) => long === flag)?.name}`);
   await me.dryRun();
   for (const part of await me.page.locator('dialog summary').all()) await part.click();
@@ -151,7 +153,16 @@ await t.test('changes of a running VM', { timeout }, async (t) => {
       });
     });
   }
+  const waiting = { ...web({ spec: { memoryMib: 1024 } }), atNextStart: true };
+  const said = await by.flags('vm', 'update', 'web', '--memory=1G', '--at-next-start', '--dry-run');
+  t.strictSame(codesOf(said), ['ChangesPending']);
+  await me.press('Edit Memory');
+  const page = await byPage(t, me, () => me.fill({ Memory: '1G' }));
+  allAgree(t, said, { file: await by.file('diff', waiting), tofu: await by.tofu('plan', waiting), page });
   t.strictSame(state.vm('web'), before, 'nothing has changed');
+  await by.tofu('apply', waiting);
+  t.strictSame([state.vm('web')?.pending?.fields, state.vm('web')?.revision], [['memoryMib'], undefined]);
+  t.strictSame(await by.tofu('plan', waiting), [], 'a pending change is no drift');
   t.strictSame(me.errors, []);
 });
 
