@@ -664,6 +664,10 @@
       type = "int";
       description = "scheduling priority, -1000 to 1000; higher may preempt lower (default: 0)";
     };
+    reserve = {
+      type = "bool";
+      description = "keep its vCPUs and memory while it is stopped, so that it can always start";
+    };
     disposable = {
       type = "bool";
       description = "any move, failover or preemption may delete its disks";
@@ -1220,6 +1224,10 @@
     priority = {
       type = "int";
       description = "scheduling priority, -1000 to 1000; higher may preempt lower (default: 0)";
+    };
+    reserve = {
+      type = "bool";
+      description = "keep its vCPUs and memory while it is stopped, so that it can always start";
     };
     disposable = {
       type = "bool";

@@ -19,7 +19,6 @@ const READ_CLOCK = Buffer.from('80010000000a00000181', 'hex');
 
 const cluster = await Cluster.create(1);
 t.teardown(() => cluster.destroy());
-// A stopped VM keeps its vCPUs on the host with its volumes.
 await cluster.host(0).configure('[overcommit]\nvcpu = 8');
 await cluster.form();
 await cluster.takesVms();

@@ -149,6 +149,12 @@ export const PARTS = {
     shows: /"after":\["base"\]/,
     staysWithOriginal: true,
   },
+  reservation: {
+    fields: ['reserve'],
+    prepare: async () => '--reserve',
+    look: ofRecord,
+    shows: /"reserve":true/,
+  },
   notes: {
     fields: [],
     add: (site, vm) => site.ctl(`vm annotate ${vm} owner=ops`),

@@ -4,14 +4,14 @@ import type { Row } from './table.ts';
 /** By the name of their test file. */
 export const ROWS = {
   generated: {
-    parts: ['volume', 'secret', 'two networks', 'forwarded port', 'replica', 'start order', 'notes'],
+    parts: ['volume', 'secret', 'two networks', 'forwarded port', 'replica', 'start order', 'reservation', 'notes'],
     memory: '160M',
     refusals: {},
   },
   module: {
     parts: ['own disk', 'volume', 'share', 'secret', 'protection'],
     memory: '160M',
-    refusals: { 'live migration': /folder|user network/, rename: /protected/ },
+    refusals: { 'live migration': /folder|user network/, prune: /protected/, rename: /protected/ },
   },
   image: {
     parts: ['boot disk', 'UEFI variables', 'seed', 'TPM', 'CD-ROM', 'secret', 'two networks', 'replica'],

@@ -117,6 +117,8 @@ export const VERBS = {
     save: ({ vm }) => `backup create ${vm}`,
     command: ({ vm }) => `backup restore ${vm} --in-place --yes`,
   },
+  // The restores have left replaced volumes.
+  prune: { command: ({ vm }) => `volume prune ${vm} --yes --wait` },
   'restore as a copy': {
     save: ({ vm }) => `backup create ${vm}`,
     command: ({ vm, id }) => `backup restore ${vm} --as ${id}`,

@@ -29,10 +29,16 @@ import { projectOf } from '@n3x/core/model/vm-name';
 import { dataView } from './data-view.ts';
 import { pendingView } from './pending-view.ts';
 
+/** A VM that was changed while it was stopped shows the size of its next start. */
+function withCountedSize(vm: Vm, status: Vm['status']): Vm['status'] {
+  if (vm.revision?.isCold === undefined || status.evaluated === undefined) return status;
+  return { ...status, evaluated: { ...status.evaluated, ...vmResources(vm) } };
+}
+
 /** A VM with its host's name, its ports, and the status to show. */
 export function vmView(state: ClusterState, vm: Vm): VmView {
   const host = vm.assignment === null ? undefined : state.host(vm.assignment.hostId);
-  const status = effectiveStatus(vm, host);
+  const status = withCountedSize(vm, effectiveStatus(vm, host));
   // The considered options are in the explanation of its placement.
   const {
     revisions: _revisions,

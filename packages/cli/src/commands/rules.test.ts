@@ -34,6 +34,7 @@ const OTHER_ACTIONS: Record<string, string> = {
   'secret exposed': 'a report on the hosts that were removed',
   'secret recovery-key': 'it makes the one key of the cluster, not a secret',
   'backup prune': 'it deletes what has expired, not a named backup',
+  'volume prune': 'it deletes what was replaced, not a named volume',
   'volume grow': 'it makes a volume larger',
   'context use': 'it makes a context the current one',
   'cluster leave': 'the opposite of `cluster join`',

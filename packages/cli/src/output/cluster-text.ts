@@ -129,6 +129,7 @@ export function clusterText(
     ],
     ['Placement', `${cluster.settings.strategy ?? 'most-available'} by default`],
     ['Overcommit', vcpuOvercommit === undefined ? undefined : `${vcpuOvercommit} vcpu per thread by default`],
+    ['Stopped VMs', cluster.settings.reserveStopped ? 'keep their vCPUs and memory' : undefined],
     ['Leases', leasesText(cluster.settings)],
     ['Restarts', restartsText(cluster.settings)],
     ['Replicas', replicaWaitText(cluster.settings)],

@@ -241,7 +241,7 @@ function bootedText(status: VmView['status']): string | undefined {
 }
 
 /** The rules and wishes of its placement beyond its host and labels, as the flags that ask for them. */
-function placementFields({ placement, priority, disposable }: VmView['spec']): [string, string | undefined][] {
+function placementFields({ placement, priority, reserve, disposable }: VmView['spec']): [string, string | undefined][] {
   const { system, features, near, apart, limits, strategy, prefer, spread, pack, costWeight } = placement;
   const company = (wishes: typeof spread) =>
     wishes?.map(({ label, per, weight }) => `${label} per ${per}, weight ${weight}`).join('; ');
@@ -257,6 +257,7 @@ function placementFields({ placement, priority, disposable }: VmView['spec']): [
     ['Pack', company(pack)],
     ['Cost weight', costWeight === undefined ? undefined : String(costWeight)],
     ['Priority', priority === undefined ? undefined : String(priority)],
+    ['Reserves', reserve && 'its vCPUs and memory, also while it is stopped'],
     ['Disposable', disposable === undefined ? undefined : disposable ? 'yes' : 'no'],
   ];
 }

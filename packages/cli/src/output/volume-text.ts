@@ -20,7 +20,7 @@ const TONES: Readonly<Record<VolumeView['state'], Tone>> = {
 };
 
 /** Bytes on a disk: whole MiB, as sizes are. */
-function usedText({ usedBytes }: VolumeView): string {
+export function usedText({ usedBytes }: VolumeView): string {
   return usedBytes === null
     ? '-'
     : usedBytes < 1_048_576
@@ -56,6 +56,9 @@ function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): C
     ...ifAny('snapshots', 'SNAPSHOTS', ({ snapshots }) => String(snapshots ?? '-')),
     ...ifAny('replicas', 'REPLICA', ({ replicas }) => replicaCell(replicas, paint, nowMs)),
     ...ifAny('mirror', 'MIRROR', ({ mirror }) => mirrorCell(mirror, paint)),
+    ...(volumes.some(({ copiedFrom }) => copiedFrom !== null)
+      ? [{ head: 'OLD COPY', cell: ({ copiedFrom }: VolumeView) => (copiedFrom === null ? '-' : `on ${copiedFrom}`) }]
+      : []),
     { head: 'FS', wide: true, cell: (volume) => volume.fsType },
     { head: 'WRITER', wide: true, cell: (volume) => String(volume.writer) },
     { head: 'SINCE', wide: true, cell: (volume) => (volume.since === null ? '-' : String(volume.since)) },

@@ -120,6 +120,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, object>>>
       networks: ['backend'],
       zone: 'a',
       switch: true,
+      reserve: true,
       sharedStorage: ['/mnt/nas'],
       require: { disk: 'ssd' },
       features: ['kvm'],

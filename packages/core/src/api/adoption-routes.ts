@@ -87,6 +87,17 @@ export const cleanedSchema = z.object({
 /** Error codes of requests that only the host itself can answer. */
 const ON_HOST = ['N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_DRIVER'] as const;
 
+const oldCopySchema = z.object({
+  uid: z.string(),
+  name: z.string(),
+  vm: z.string().nullable(),
+  /** The host that has the volume now. */
+  movedTo: z.string(),
+  dataMib: z.int(),
+});
+/** The image that a moved volume has left on its former host. */
+export type OldCopyView = z.infer<typeof oldCopySchema>;
+
 /** The routes by operation id. */
 export const ADOPTION_ROUTES = routeTable('hosts', {
   listFound: {
@@ -115,6 +126,8 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
         left: z.array(leftVolumeSchema).optional(),
         /** The newest 1,000; absent when there are none. */
         setAside: z.array(setAsideSchema).optional(),
+        /** The images that moved volumes have left here. n3x deletes them by itself. Absent when there are none. */
+        oldCopies: z.array(oldCopySchema).optional(),
         /** Pools that have failed, and may hold more; absent when there are none. */
         failedPools: z.array(z.string()).optional(),
       }),

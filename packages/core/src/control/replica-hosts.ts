@@ -1,4 +1,5 @@
 /** Chooses the hosts that get the replicas of a VM. */
+
 import { inTurn } from '../base/in-turn.ts';
 import { loadsWithout } from '../machine/move/moving.ts';
 import { misfits } from '../machine/placement/fit.ts';
@@ -13,6 +14,7 @@ import { failureProblem, freeMib } from '../machine/volume/room.ts';
 import { isDraining } from '../model/drain.ts';
 import { type Host, hostZone } from '../model/host.ts';
 import { poolFailure } from '../model/pool.ts';
+import { withRoom } from '../model/reservation.ts';
 import { isTaken } from '../model/rollout-host.ts';
 import { hasViewed, holds } from '../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../model/vm.ts';
@@ -63,7 +65,7 @@ function candidates(state: ClusterState, vm: Vm, from: Host): Host[] {
     .filter((host) => !isDraining(host.drain) && replicaHostProblem(state, vm, host) === undefined)
     .filter((host) => failureProblem(host, vmVolumes(vm)) === undefined)
     .map((host) => {
-      const couldRun = misfits(vm, host, loads).every(({ rule }) => rule === 'data');
+      const couldRun = misfits(withRoom(vm), host, loads).every(({ rule }) => rule === 'data');
       const wasFull = vm.replication?.full?.some(({ hostId }) => hostId === host.id) === true;
       const merits = [
         !wasFull,

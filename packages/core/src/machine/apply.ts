@@ -24,6 +24,7 @@ import { KINDS } from './kinds.ts';
 import { settleStreams } from './move/stream.ts';
 import { settlePending } from './pending/settle.ts';
 import { outdated, stillHolds } from './permit.ts';
+import { settleReservations } from './placement/reservations.ts';
 import type { ClusterState } from './state/state.ts';
 import { type Changes, Rehearsal, Transaction } from './state/transaction.ts';
 import { no, type Verdict } from './verdict.ts';
@@ -64,6 +65,7 @@ function verdictOn(tx: Transaction, term: Term, command: Command): Verdict {
     settleStreams(tx);
     settlePending(tx);
     settleDevices(tx, command.type === 'vmRemoved');
+    if (verdict.ok && verdict.changed) settleReservations(tx);
     return verdict;
   };
   // Only this command may lift a protection.

@@ -31,8 +31,8 @@ export class GrowthCheck {
       const vcpu = before?.vcpu ?? object.spec.vcpu;
       const memoryMib = before?.memoryMib ?? object.spec.memoryMib;
       if (evaluated === undefined || (evaluated.vcpu <= vcpu && evaluated.memoryMib <= memoryMib)) continue;
-      // A leaving VM takes no more than before.
-      if (isLeaving(object)) continue;
+      // A leaving VM takes no more than before, and a released one nothing.
+      if (isLeaving(object) || object.room === 'released') continue;
       if (object.deleting || object.status.pid !== undefined || object.status.bootedRunner !== undefined) {
         excused.vcpu += Math.max(0, evaluated.vcpu - vcpu);
         excused.memoryMib += Math.max(0, evaluated.memoryMib - memoryMib);

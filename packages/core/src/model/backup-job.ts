@@ -6,6 +6,7 @@ import { bootIdentitySchema } from './boot.ts';
 import { pinSchema, stateVersionSchema } from './built.ts';
 import { nameSchema } from './names.ts';
 import { protectionSchema } from './protection.ts';
+import { since } from './since.ts';
 import { consistencySchema } from './snapshot.ts';
 import { VOLUMES_MAX, vmSpecSchema } from './vm.ts';
 import { backupIdSchema } from './vm-backups.ts';
@@ -48,6 +49,8 @@ export const savedVolumeFields = {
   sizeMib: volumeSizeSchema,
   fsType: fileSystemSchema,
   madeAs: nameSchema.optional(),
+  /** MiB that were not empty. */
+  dataMib: since(8, 'omit', z.int().min(0).optional()),
 };
 
 /** `vm.json`: everything but the data that a new cluster needs to create the VM again. */

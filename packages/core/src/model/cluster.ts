@@ -35,6 +35,8 @@ export const clusterSettingsSchema = z.strictObject({
   outageWaitSeconds: since(6, 'refuse', z.int().min(0).max(3_600).optional()),
   /** Seconds for which a VM waits for its lost host, before it fails over and loses writes. 0 when absent; see `snapshot/patience.ts`. */
   replicaWaitSeconds: since(8, 'refuse', z.int().min(0).max(3_600).optional()),
+  /** Whether all stopped VMs keep their vCPUs and memory. True when absent. */
+  reserveStopped: since(8, 'refuse', z.boolean().optional()),
   /** Virtual CPUs per thread, on hosts that configure neither `overcommit.vcpu` nor `capacity.vcpu`. 1 when absent. */
   vcpuOvercommit: since(6, 'refuse', overcommitSchema.optional()),
   /** The address that follows the leader. Absent or empty for none. */
@@ -49,9 +51,10 @@ export const DEFAULT_CLUSTER_SETTINGS: ClusterSettings = { voters: 3, replaceAft
 /** What `cluster init` chooses. An upgraded cluster lacks the later settings, and so keeps its behaviour. */
 export const NEW_CLUSTER_SETTINGS = {
   ...DEFAULT_CLUSTER_SETTINGS,
-  // Most guests are idle, and stopped ones count too.
+  // Most guests are idle.
   vcpuOvercommit: 4,
   replicaWaitSeconds: 120,
+  reserveStopped: false,
 } as const satisfies ClusterSettings;
 
 /** A recovery: the cluster continued under a new id, from a log or backup that may have been incomplete. */

@@ -72,6 +72,33 @@ export const poolHealthSchema = z.strictObject({
 /** What is wrong with a pool that works. */
 export type PoolHealth = z.infer<typeof poolHealthSchema>;
 
+/** The real size of a pool and its free space, in MiB. */
+export const poolSpaceSchema = z.strictObject({ sizeMib: z.int().min(0), freeMib: z.int().min(0) });
+/** The real size of a pool and its free space, in MiB. */
+export type PoolSpace = z.infer<typeof poolSpaceSchema>;
+
+/** A pool is short of space with less than this share of its size above its reserve. */
+const LOW_SHARE = 0.15;
+/** With more MiB than this above its reserve, it is short only if its guests could fill it. */
+const LOW_MIB = 10_240;
+/** A shortage ends at this many times its limits. */
+const RECOVERY_FACTOR = 1.25;
+
+/**
+ * What to report about a pool that is short of space; undefined if it has enough. `growthMib` is what guests may still
+ * write. `before` is the last report, which stays until the free space has changed by a hundredth of the size.
+ */
+export function lowSpace(
+  now: PoolSpace,
+  reserveMib: number,
+  growthMib: number,
+  before?: PoolSpace,
+): PoolSpace | undefined {
+  const roomMib = (now.freeMib - reserveMib) / (before === undefined ? 1 : RECOVERY_FACTOR);
+  if (roomMib >= now.sizeMib * LOW_SHARE || roomMib >= Math.max(LOW_MIB, growthMib)) return undefined;
+  return before !== undefined && Math.abs(before.freeMib - now.freeMib) < now.sizeMib / 100 ? before : now;
+}
+
 /** Facts that the host detected about a pool. */
 export const poolFactsSchema = z.strictObject({
   name: nameSchema,
@@ -83,6 +110,8 @@ export const poolFactsSchema = z.strictObject({
   failure: since(6, 'omit', poolFailureSchema.optional()),
   /** Set while it has volumes, and less free space than its reserve. */
   isFull: since(6, 'omit', z.literal(true).optional()),
+  /** Set while it is short of space. It follows in steps, because each change is an entry in the log. */
+  low: since(8, 'omit', poolSpaceSchema.optional()),
   /** Absent while it is sound, and while it has failed. */
   health: since(8, 'omit', poolHealthSchema.optional()),
 });

@@ -82,6 +82,8 @@ export const revisionSchema = z.strictObject({
   built: knownBuildSchema.optional(),
   /** Resources of the previous build. Its process may still run until this revision has proved itself. */
   held: evaluatedSchema.optional(),
+  /** Set while it is not built, and the VM has no process. The evaluation in the status is then of an earlier build. */
+  isCold: z.literal(true).optional(),
   /** Set if it only adds these volumes, by uid, to a running VM. A process of `runner` goes on without a restart. */
   live: z.strictObject({ runner: z.string().max(512), volumes: z.array(z.string().max(32)).max(16) }).optional(),
   /** The units that had failed before this update, and do not count against it. Absent if the guest did not tell. */

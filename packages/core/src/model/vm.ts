@@ -77,6 +77,8 @@ export const vmSpecSchema = z
     placement: placementSchema.default({ requireLabels: {} }),
     /** When resources are short, VMs with a higher priority go first and may preempt others. 0 when absent. */
     priority: z.int().min(-1000).max(1000).optional(),
+    /** It keeps its vCPUs and memory while it is stopped, whatever the cluster's setting is. */
+    reserve: since(8, 'refuse', z.literal(true).optional()),
     /** Whether its disks may be deleted when it is preempted. Default: true if it has none. */
     disposable: z.boolean().optional(),
     /** Paths that have the same data on all hosts. Images and shares below them do not keep the VM on its host. */
@@ -312,6 +314,11 @@ export const vmSchema = z.strictObject({
   adoptedAt: z.int().optional(),
   allocation: allocationSchema,
   assignment: assignmentSchema.nullable(),
+  /**
+   * `released`: it holds no vCPUs and no memory, and its host does not start it. `kept`: it is stopped for some work, and
+   * holds them for its next start. Absent before command format 8.
+   */
+  room: z.enum(['released', 'kept']).optional(),
   /** Its last assignment, from a failover until it gets a host. Its process may be frozen there; see `frozen.ts`. */
   takenFrom: assignmentSchema
     .extend({
@@ -422,7 +429,7 @@ export type Vm = z.infer<typeof vmSchema>;
  */
 export function vmResources(vm: Vm): { vcpu: number; memoryMib: number } {
   const { revision, spec, status } = vm;
-  const { evaluated } = status;
+  const { evaluated } = revision?.state === 'pending' && revision.isCold ? revision : status;
   if (revision?.state !== 'pending') return evaluated ?? { vcpu: spec.vcpu, memoryMib: spec.memoryMib };
   const { held } = revision;
   return {
@@ -436,8 +443,11 @@ export function vmResources(vm: Vm): { vcpu: number; memoryMib: number } {
  * the requested size.
  */
 export function heldResources(vm: Vm): { readonly vcpu: number; readonly memoryMib: number } {
+  if (vm.room === 'released') return NO_RESOURCES;
   return vm.moving?.cause === 'outgrown' ? vm.spec : vmResources(vm);
 }
+
+const NO_RESOURCES = { vcpu: 0, memoryMib: 0 } as const;
 
 /** Generation of the last change that needed a new build, be it of the spec, the host ports or the name. */
 export function buildGeneration(vm: Pick<Vm, 'revision' | 'portsGeneration' | 'renamed'>): number {

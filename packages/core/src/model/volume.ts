@@ -41,7 +41,11 @@ export const volumeOriginSchema = z.discriminatedUnion('type', [
   /** `uid` is the volume's uid in the snapshot. */
   z.strictObject({ type: z.literal('snapshot'), snapshot: snapshotIdSchema, uid: volumeUidSchema }),
   /** A backup or a file. Whoever reads that creates the image, and the host only waits for it. Also a volume of a lost cluster. */
-  z.strictObject({ type: z.literal('outside') }),
+  z.strictObject({
+    type: z.literal('outside'),
+    /** MiB of data that it gets, if known. Absent before command format 8. */
+    dataMib: z.int().min(0).optional(),
+  }),
   /** A new volume without a VM. Its host creates it. */
   z.strictObject({ type: z.literal('empty') }),
 ]);
@@ -284,6 +288,12 @@ export function volumeUid(index: number, number: number): string {
 /** The Raft index that created the volume. */
 export function madeAt(uid: string): number {
   return Number(uid.slice(1, uid.indexOf('-')));
+}
+
+/** MiB of data in a volume, as last reported or as its restore expects. Without a figure, it counts as full. */
+export function usedMib({ usedBytes, sizeMib, origin }: Pick<VmVolume, 'usedBytes' | 'sizeMib' | 'origin'>): number {
+  const expected = origin?.type === 'outside' ? origin.dataMib : undefined;
+  return Math.min(sizeMib, expected ?? Math.ceil((usedBytes ?? Number.POSITIVE_INFINITY) / 1_048_576));
 }
 
 /** Whether a host other than this one has, or may have, its data. */

@@ -21,6 +21,7 @@ export const WARNING_CODES = {
   HostShaped: 'warning',
   ShapingFailed: 'warning',
   PoolFailed: 'error',
+  PoolLow: 'warning',
   PoolFull: 'warning',
   PoolDegraded: 'warning',
   PoolSpaceKept: 'warning',

@@ -21,6 +21,8 @@ export interface PartRef {
 export interface SnapshotVolume extends HostVolume {
   /** MiB beyond its reserve that the pool must keep free for guests if data is copied. Default: none. */
   readonly promisedMib?: number;
+  /** MiB that are empty in the pool's replaced volumes and old copies. No guest fills them. Default: none. */
+  readonly unfillableMib?: number;
 }
 
 /** The reason of an action that has failed for lack of room. */

@@ -3,7 +3,7 @@
  * its last writer. Actions are messages: `perform` returns immediately, and the outcome comes back to the loop as a
  * `volumeDone` input, after a `volumesObserved` input that shows the effect. Every action is idempotent.
  */
-import type { PoolFacts, PoolHealth } from '../model/pool.ts';
+import type { PoolFacts, PoolHealth, PoolSpace } from '../model/pool.ts';
 import type { HostVolume } from '../model/volume.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { DriverOutcome } from './driver.ts';
@@ -134,6 +134,8 @@ export interface FoundVolumes {
   readonly failed?: readonly FailedPool[];
   /** Names of the pools that have volumes, and less free space than their reserve. */
   readonly full?: readonly string[];
+  /** The pools that have volumes, and are short of space. */
+  readonly low?: readonly { readonly pool: string; readonly space: PoolSpace }[];
   /** The pools that work, and are not sound. */
   readonly unsound?: readonly { readonly pool: string; readonly health: PoolHealth }[];
   /** Uids of volumes and copies that exist but cannot be read, unless they are known to belong to others. */

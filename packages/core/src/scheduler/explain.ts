@@ -12,6 +12,7 @@ import { strategyOf } from '../model/cluster.ts';
 import type { Host } from '../model/host.ts';
 import { displacedBy, moveTargetId } from '../model/move.ts';
 import type { Strategy } from '../model/placement.ts';
+import { withRoom } from '../model/reservation.ts';
 import { type Vm, vmPriority } from '../model/vm.ts';
 import { projectOf } from '../model/vm-name.ts';
 import { bestOf } from './candidates.ts';
@@ -72,8 +73,10 @@ function opinion(vm: Vm, host: Host, strategy: Strategy, loads: Loads, withKvm: 
 }
 
 /** Explains one VM, whether it exists or not. The cost grows with the number of hosts. */
-export function explainPlacement(state: ClusterState, vm: Vm): PlacementExplanation {
-  const loads = vm.assignment === null ? state.indexes : loadsWithout(state, vm);
+export function explainPlacement(state: ClusterState, asked: Vm): PlacementExplanation {
+  const loads = asked.assignment === null ? state.indexes : loadsWithout(state, asked);
+  // For a stopped VM, the question is where it could start.
+  const vm = withRoom(asked);
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), vm.spec.placement);
   const hosts = [...state.hosts()];
   const withKvm = differInKvm(vm, hosts);

@@ -42,6 +42,10 @@ export class PassLoads implements Loads {
     return this.#state.indexes.snapshots;
   }
 
+  get unused(): Loads['unused'] {
+    return this.#state.indexes.unused;
+  }
+
   get devices(): Loads['devices'] {
     return this.#state.indexes.devices;
   }

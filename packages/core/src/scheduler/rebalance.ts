@@ -78,6 +78,10 @@ class Later implements Loads {
     return this.#now.snapshots;
   }
 
+  get unused(): Loads['unused'] {
+    return this.#now.unused;
+  }
+
   get devices(): Loads['devices'] {
     return this.#now.devices;
   }

@@ -15,6 +15,7 @@ import { volumesToCopy } from '../machine/volume/volumes.ts';
 import { strategyOf } from '../model/cluster.ts';
 import type { Host } from '../model/host.ts';
 import type { MoveCause } from '../model/move.ts';
+import { isIdle, withRoom } from '../model/reservation.ts';
 import type { Vm } from '../model/vm.ts';
 import { projectOf } from '../model/vm-name.ts';
 import type { Weighing } from '../model/weighing.ts';
@@ -74,7 +75,10 @@ export function relocate(state: ClusterState, vm: Vm, cause: MoveCause, loads?: 
   const others = [...state.hosts()].filter(({ id }) => id !== sourceId);
   const failing = failingHosts(state, vm, cause);
   const open = others.filter(({ id }) => !failing.has(id));
-  const fitting = open.filter((host) => misfits(vm, host, free).length === 0);
+  const taking = open.filter((host) => misfits(vm, host, free).length === 0);
+  // A VM that holds nothing goes where it could also start, if there is such a host.
+  const roomy = isIdle(vm) ? taking.filter((host) => misfits(withRoom(vm), host, free).length === 0) : [];
+  const fitting = roomy.length > 0 ? roomy : taking;
   const wanted = cause === 'evacuate' ? withoutWishes(vm) : vm;
   const wantedStrategy = cause === 'evacuate' ? 'most-available' : strategy;
   // No score is worth a restart.

@@ -6,6 +6,7 @@ import type { LoopStatus } from '@n3x/core/loop/host-loop';
 import { nextFormat } from '@n3x/core/machine/cluster/formats';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host';
+import { NO_ROOM } from '@n3x/core/model/reservation';
 import { isHalted, type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { standstillIn } from '../world/micro-vm.ts';
 import { rule } from '../world/rule.ts';
@@ -13,7 +14,7 @@ import type { World } from '../world/world.ts';
 import { lacksImage } from './images.ts';
 import type { RestartRules } from './restarts.ts';
 import { whyRolloutsNotDone } from './rollouts.ts';
-import { whyNeedNotStay, whyNeedNotWait } from './room.ts';
+import { hasRoom, whyNeedNotStay, whyNeedNotWait } from './room.ts';
 import { lacksOthers } from './upkeep.ts';
 
 export const CONVERGENCE = rule('L1 convergence', {
@@ -142,6 +143,12 @@ function hasLostOrigin(world: World, state: ClusterState, vm: Vm): boolean {
   );
 }
 
+function whyHasRoom(state: ClusterState, vm: Vm): string | undefined {
+  const host = state.host(vm.assignment?.hostId ?? 0);
+  if (host === undefined || !hasRoom(vm, host, [...state.vmsOnHost(host.id)])) return undefined;
+  return `waits for room, although ${host.name} has it`;
+}
+
 function whyVmNotAsAsked(world: World, state: ClusterState, vm: Vm, restarts: RestartRules): string | undefined {
   if (vm.deleting) return 'is being deleted';
   if (vm.moving !== undefined) return 'is still moving';
@@ -158,6 +165,7 @@ function whyVmNotAsAsked(world: World, state: ClusterState, vm: Vm, restarts: Re
     const why = whyNeedNotWait(state, vm, living);
     return why === undefined ? undefined : `must run, but is pending although ${why}`;
   }
+  if (reason === NO_ROOM && where.length === 0) return whyHasRoom(state, vm);
   if (isHalted(vm)) return where.length === 0 ? restarts.whyNotHalted(vm) : 'is halted but running';
   // A VM that n3x must not touch has the same name on that host. Users must decide about it.
   const isInTheWay = reason === 'NotManaged' && world.hostById(vm.assignment?.hostId ?? 0)?.driver.hasOther(vm.name);

@@ -37,6 +37,17 @@ function keepsLimits(vm: Vm, others: readonly Vm[], per: 'host' | 'zone'): boole
   );
 }
 
+/** Whether a host has the vCPUs and memory for `vm` beside `others`. */
+export function hasRoom(vm: Vm, host: Host, others: readonly Vm[]): boolean {
+  const free = hostCapacity(host);
+  for (const one of [...others.filter(({ room }) => room !== 'released'), vm]) {
+    const { vcpu, memoryMib } = vmResources(one);
+    free.vcpu -= vcpu;
+    free.memoryMib -= memoryMib;
+  }
+  return free.vcpu >= 0 && free.memoryMib >= 0;
+}
+
 /** Whether `host` would accept `vm` if only the VMs selected by `stays` remained on it. */
 function takes(state: ClusterState, vm: Vm, host: Host, stays: (other: Vm) => boolean): boolean {
   const { placement, labels } = vm.spec;
@@ -50,13 +61,7 @@ function takes(state: ClusterState, vm: Vm, host: Host, stays: (other: Vm) => bo
   const isMapped = (name: string) => mappingOn(state.table('device').get(name), host.name) !== undefined;
   const held = here.flatMap(({ spec }) => claimedDevices(spec));
   if (usedDevices(vm.spec).some((name) => !isMapped(name) || held.includes(name))) return false;
-  const free = hostCapacity(host);
-  for (const other of [...here, vm]) {
-    const { vcpu, memoryMib } = vmResources(other);
-    free.vcpu -= vcpu;
-    free.memoryMib -= memoryMib;
-  }
-  if (free.vcpu < 0 || free.memoryMib < 0) return false;
+  if (!hasRoom(vm, host, here)) return false;
   if (!Object.entries(placement.requireLabels).every(([key, value]) => hostLabels(host)[key] === value)) return false;
   if (!offersSystem(placement, host.facts)) return false;
   const { features } = host.facts;

@@ -68,7 +68,7 @@ export const MACHINE_MUTATIONS: readonly Mutation[] = [
     'capacity-not-counted',
     'a VM goes to a host that is large enough for it, whatever runs there',
     { budget: 20, workload: 'crowded', profile: 'calm' },
-    { find: 'if (vcpu > freeVcpu)', replace: 'if (vcpu > capacity.vcpu)' },
+    { find: 'needs.isIdle ? capacity.vcpu : freeVcpu', replace: 'capacity.vcpu' },
   ),
   bug(
     'growth-beyond-the-host',

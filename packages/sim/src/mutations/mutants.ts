@@ -45,6 +45,7 @@ import { READ_MUTATIONS } from './reads.ts';
 import { RELAY_MUTATIONS } from './relays.ts';
 import { REPLICA_MUTATIONS } from './replicas.ts';
 import { REPLICATION_MUTATIONS } from './replication.ts';
+import { RESERVATION_MUTATIONS } from './reservations.ts';
 import { RESTART_LEASE_MUTATIONS } from './restart-leases.ts';
 import { RESTART_MUTATIONS } from './restarts.ts';
 import { ROLLOUT_MUTATIONS } from './rollouts.ts';
@@ -120,6 +121,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...PROTECTED_MUTATIONS,
   ...CLONE_MUTATIONS,
   ...START_ORDER_MUTATIONS,
+  ...RESERVATION_MUTATIONS,
   ...SWITCH_MUTATIONS,
   ...PENDING_MUTATIONS,
   ...FOLLOW_MUTATIONS,

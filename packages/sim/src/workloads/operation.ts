@@ -160,6 +160,8 @@ export interface Workload {
   readonly poolMoves?: true;
   /** Adds devices, and VMs that compete for them. */
   readonly devices?: true;
+  /** Adds more VMs than fit, which release their room while they are stopped. */
+  readonly reservations?: true;
   /** Adds VMs that start after each other. */
   readonly startOrder?: true;
   /** The cluster follows a branch, to which users push. */

@@ -23,6 +23,7 @@ import { PendingParts } from './pending.ts';
 import { poolMoveParts } from './pool-moves.ts';
 import { relayParts } from './relays.ts';
 import { RemovalParts } from './removals.ts';
+import { reservationParts } from './reservations.ts';
 import { SecretParts } from './secrets.ts';
 import { ShapingParts } from './shaping.ts';
 import { StandbyParts } from './standby.ts';
@@ -31,6 +32,18 @@ import { SwitchParts } from './switches.ts';
 import { UnattendedParts } from './unattended.ts';
 import { uplinkParts } from './uplink.ts';
 import { vouchingParts } from './vouching.ts';
+
+/** The subjects that strain the links between hosts. */
+function* linkParts(
+  workload: RunOptions['workload'],
+  world: () => World,
+  random: Random,
+  isCalm: boolean,
+): Generator<Parts> {
+  if (workload.bursts) yield burstParts(world, random.fork('bursts'), isCalm);
+  if (workload.uplink) yield uplinkParts(world, random.fork('uplink'), isCalm);
+  if (workload.congestion) yield congestionParts(world, random.fork('congestion'), isCalm);
+}
 
 /** Their parts. */
 export function partsOf(
@@ -65,11 +78,10 @@ export function partsOf(
   const isCalm = profile.name === 'calm' && !faults?.length;
   if (workload.startOrder)
     parts.push(startOrderParts(world, state, random.fork('start order'), profile.oneByOne === true));
+  if (workload.reservations) parts.push(reservationParts(world, state, random.fork('reservations')));
   if (workload.follows) parts.push(new FollowParts(world, state, random.fork('follows'), isCalm));
   if (workload.unattended) parts.push(new UnattendedParts(world, state, random.fork('weeks'), isCalm, durationMs));
-  if (workload.bursts) parts.push(burstParts(world, random.fork('bursts'), isCalm));
-  if (workload.uplink) parts.push(uplinkParts(world, random.fork('uplink'), isCalm));
-  if (workload.congestion) parts.push(congestionParts(world, random.fork('congestion'), isCalm));
+  parts.push(...linkParts(workload, world, random, isCalm));
   if (workload.divergence) {
     const mayCrash = profile.name !== 'calm' && profile.oneByOne !== true;
     parts.push(new DivergenceParts(world, random.fork('divergence'), isCalm, mayCrash));

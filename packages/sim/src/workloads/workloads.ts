@@ -472,6 +472,16 @@ const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
     installs: true,
     next: vmRead,
   },
+  reservations: {
+    name: 'reservations',
+    summary: 'more VMs than fit, which are stopped, started and resized while hosts are drained',
+    clients: 1,
+    pauseMs: 3_000,
+    membership: false,
+    reservations: true,
+    moves: true,
+    next: vmRead,
+  },
   'start-order': {
     name: 'start-order',
     summary: 'VMs that start after each other, while they are stopped, renamed and deleted',

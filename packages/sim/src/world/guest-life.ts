@@ -6,7 +6,7 @@ import { badnessOf, type DriverProfile } from './driver-parts.ts';
 import type { MicroVm } from './micro-vm.ts';
 
 /** Label for a VM that needs this many vcpu more than requested. */
-const GROWS_LABEL = 'sim/grows';
+export const GROWS_LABEL = 'sim/grows';
 
 /** The outcome of a build whose source is bad. */
 export const BAD_SOURCE: DriverOutcome = {

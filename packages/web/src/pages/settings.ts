@@ -37,6 +37,7 @@ function clusterCards({
         Voters: settings.voters,
         'Replace a voter after': `${settings.replaceAfterSeconds}s`,
         'Placement strategy': settings.strategy ?? 'default',
+        'Stopped VMs keep their memory': settings.reserveStopped === false ? 'only on request' : 'always',
         Lease: `${ttlMs / 1000}s`,
         'Lease for a restart':
           settings.restartLeaseSeconds === undefined ? 'default' : `${settings.restartLeaseSeconds}s`,

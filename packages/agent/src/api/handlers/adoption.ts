@@ -1,15 +1,18 @@
 /** Finds, adopts and releases microVMs that existed before n3x. Only the host itself can answer these requests. */
 
 import { randomUUID } from 'node:crypto';
+import type { OldCopyView } from '@n3x/core/api/adoption-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { driverVm } from '@n3x/core/host/vm/want';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import { inForce } from '@n3x/core/machine/in-force';
 import { isConfined } from '@n3x/core/machine/user/guarded';
+import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import type { Host } from '@n3x/core/model/host';
 import { type Note, noteFields } from '@n3x/core/model/note';
 import { type Vm, vmSpecSchema } from '@n3x/core/model/vm';
+import { usedMib } from '@n3x/core/model/volume';
 import { givenBackNotes } from '@n3x/core/notes/data-places';
 import { fixedFlakeNotes, releaseNotes } from '@n3x/core/notes/own-flake';
 import { z } from 'zod';
@@ -40,6 +43,15 @@ function interfacesHere(call: HostCall): ReadonlySet<string> {
   return new Set(here.flatMap((vm) => vm.allocation.interfaceNames));
 }
 
+function oldCopiesHere(call: HostCall): OldCopyView[] {
+  const state = call.stateNow();
+  return [...state.indexes.formerOn(call.backend.local().hostId ?? 0)].sort().flatMap((uid) => {
+    const { volume, vm } = volumeOf(state, uid) ?? {};
+    if (volume?.place === undefined || !call.caller.sees('volume', uid)) return [];
+    return { uid, name: volume.name, vm: vm?.name ?? null, movedTo: volume.place.host, dataMib: usedMib(volume) };
+  });
+}
+
 /** `GET /v1/hosts/:name/orphans` */
 async function listOrphans(call: Call<'listOrphans'>): Promise<RouteResult<'listOrphans'>> {
   const other = await elsewhere(call, call.params.name);
@@ -48,6 +60,7 @@ async function listOrphans(call: Call<'listOrphans'>): Promise<RouteResult<'list
   const items = await adoption.orphans(interfacesHere(call));
   const left = await adoption.left();
   const setAside = await adoption.setAside();
+  const oldCopies = oldCopiesHere(call);
   const pools = call.stateNow().hostByName(call.params.name)?.facts?.pools ?? [];
   const failedPools = pools.flatMap(({ name, failure }) => (failure === undefined ? [] : [name]));
   return {
@@ -55,6 +68,7 @@ async function listOrphans(call: Call<'listOrphans'>): Promise<RouteResult<'list
     items,
     left,
     ...(setAside.length > 0 && { setAside }),
+    ...(oldCopies.length > 0 && { oldCopies }),
     ...(failedPools.length > 0 && { failedPools }),
   };
 }

@@ -16,6 +16,7 @@ import {
   type RestorePlan,
   restoredSpec,
   testSpec,
+  thinNotes,
 } from '@n3x/core/machine/backup/draft';
 import { identityNotes } from '@n3x/core/machine/backup/identity-notes';
 import { inPlaceHost, inPlaceNotes } from '@n3x/core/machine/backup/in-place-plan';
@@ -23,6 +24,7 @@ import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { takenText } from '@n3x/core/machine/backup/read';
 import { restoreCommand } from '@n3x/core/machine/backup/restore-command';
 import { restoredMachine } from '@n3x/core/machine/backup/restored-vm';
+import { inForce } from '@n3x/core/machine/in-force';
 import { isActive, type Manifest } from '@n3x/core/model/backup-job';
 import { formatRetention } from '@n3x/core/model/retention';
 import { PRIVILEGED } from '@n3x/core/model/role';
@@ -116,7 +118,13 @@ async function create(
     const because = 'The host would mount a file system from this file';
     call.caller.require({ action: PRIVILEGED, project: projectOf(name), name, because });
   }
-  const plan = await planFor(call, wanted, { ...choices, declared }, of?.vm === name);
+  const isMeasured = inForce(state, 8) && manifest.volumes.some(({ dataMib }) => dataMib !== undefined);
+  const dataMib = isMeasured ? manifest.volumes.map((one) => one.dataMib ?? one.sizeMib) : undefined;
+  const plan = await planFor(call, wanted, { ...choices, declared, dataMib }, of?.vm === name);
+  if (plan.dataMib !== undefined) {
+    const because = 'Only the data of its volumes fits, so they would overcommit a pool';
+    call.caller.require({ action: PRIVILEGED, project: projectOf(name), name, because });
+  }
   const { spec, host, leftOut } = plan;
   // The rights are those for creating the VM as it will be.
   for (const need of specNeeds(call.stateNow(), name, spec)) call.caller.require(need);
@@ -125,6 +133,7 @@ async function create(
   const notes = [
     ...leftOut.map(({ message }) => message),
     ...(machine?.notes ?? []),
+    ...(after === 'test' ? [] : thinNotes(state, plan)),
     ...(after === 'test' ? [] : identityNotes(state, manifest.name, name, spec)),
     ...restoredGapNotes(manifest, of === undefined ? 'export' : 'backup').map(({ message }) => message),
     ...setNotes(wanted),

@@ -309,12 +309,12 @@ export class VolumeDriver implements VolumePort {
     const open = pools.filter((pool) => back.includes(pool) || isDue(pool));
     for (const facts of await this.measure(open)) this.#measured.set(facts.name, facts);
     if (back.length > 0 || this.#sweepAtMs <= performance.now()) void this.#sweep();
-    const full = await this.#full.among(found, this.store);
+    const short = await this.#full.among(found, this.store);
     const measured = [...this.#measured.values()];
     const unsound = this.#unsound.among(found, this.store);
     return {
       ...found,
-      ...(full.length > 0 && { full }),
+      ...short,
       ...(unsound.length > 0 && { unsound }),
       ...(measured.length > 0 && { measured }),
     };

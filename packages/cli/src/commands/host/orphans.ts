@@ -1,11 +1,11 @@
 /** What is on hosts and belongs to no VM: shown, and cleaned on request. */
 
-import type { FoundVmView, LeftVolumeView, OrphanView, SetAsideView } from '@n3x/core/api/adoption-routes';
+import type { FoundVmView, LeftVolumeView, OldCopyView, OrphanView, SetAsideView } from '@n3x/core/api/adoption-routes';
 import { agree } from '../../invocation/consent.ts';
 import type { Context } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
 import { renderTable } from '../../output/table.ts';
-import { formatBytes } from '../../sdk/texts/memory.ts';
+import { formatBytes, formatMemory } from '../../sdk/texts/memory.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 
 /** Flags of `host orphans delete`. */
@@ -22,6 +22,7 @@ interface HostOrphans {
   /** Volumes that another cluster or another host left, or that the cluster has forgotten. */
   readonly left: readonly LeftVolumeView[];
   readonly setAside?: readonly SetAsideView[] | undefined;
+  readonly oldCopies?: readonly OldCopyView[] | undefined;
 }
 
 /** Time limit in ms for scanning a host, or for stopping its orphans. */
@@ -115,8 +116,26 @@ function setAsideTable(hosts: readonly HostOrphans[]): string {
   return `${table}To get files back, move them out of PATH on that host. To delete them: n3xctl host orphans delete HOST NAME\n`;
 }
 
+function oldCopyTable(hosts: readonly HostOrphans[]): string {
+  const rows = hosts.flatMap(({ host, oldCopies = [] }) => oldCopies.map((copy) => ({ host, copy })));
+  if (rows.length === 0) return '';
+  const table = renderTable(
+    [
+      { head: 'HOST', cell: ({ host }) => host },
+      { head: 'OLD COPY OF', cell: ({ copy }) => copy.uid },
+      { head: 'NAME', cell: ({ copy }) => copy.name },
+      { head: 'VM', cell: ({ copy }) => copy.vm ?? '-' },
+      { head: 'MOVED TO', cell: ({ copy }) => copy.movedTo },
+      { head: 'DATA', cell: ({ copy }) => formatMemory(copy.dataMib) },
+    ],
+    rows,
+    false,
+  );
+  return `${table}n3x deletes an old copy once its VM has run on the new host\n`;
+}
+
 function leftoverTables(hosts: readonly HostOrphans[]): string {
-  const tables = [orphanTable(hosts), setAsideTable(hosts)].filter((table) => table !== '');
+  const tables = [orphanTable(hosts), setAsideTable(hosts), oldCopyTable(hosts)].filter((table) => table !== '');
   return tables.length === 0 ? 'no leftovers of deleted microVMs\n' : tables.join('\n');
 }
 
@@ -132,6 +151,7 @@ async function scanHost(context: Context, host: string): Promise<HostOrphans> {
     unmanaged: unmanaged.items,
     left: orphans.left ?? [],
     setAside: orphans.setAside,
+    oldCopies: orphans.oldCopies,
   };
 }
 

@@ -203,6 +203,7 @@ the other labels. Such a pair also exists for --module and for each repeatable o
     'update',
   )
     .option('--no-disposable', 'remove --disposable')
+    .option('--no-reserve', 'remove --reserve')
     .option('--no-switch', 'remove --switch')
     .option('--no-emulate', 'remove --emulate');
   add({

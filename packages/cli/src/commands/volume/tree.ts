@@ -96,6 +96,19 @@ export function addVolumes(program: Command, terminal: Terminal): void {
   })
     .argument(...VOLUME)
     .option(...YES);
+  add({
+    name: 'prune',
+    description: 'delete the volumes that rollbacks, restores and failovers have replaced',
+    destructive: true,
+    work: { until: 'their hosts have deleted the data' },
+    examples: ['n3xctl volume prune --dry-run', 'n3xctl volume prune db'],
+    notes: 'Volumes that you have detached or kept stay.',
+    load: async () => (await import('./prune.ts')).prune,
+  })
+    .argument('[vm]', 'only the volumes of this VM')
+    .option('--host <host>', 'only the volumes on this host')
+    .option('--dry-run', 'list them, and delete nothing')
+    .option(...YES);
 }
 
 function addSettings(add: AddVerb): void {

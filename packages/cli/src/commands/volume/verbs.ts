@@ -28,7 +28,9 @@ export async function list(
     },
   );
   if (items.some(({ replaced }) => replaced !== undefined))
-    context.tell('"n3xctl volume show UID" says how to use or delete a replaced volume');
+    context.tell(
+      '"n3xctl volume show UID" says how to use a replaced volume, and "n3xctl volume prune" deletes them all',
+    );
 }
 
 /** `volume show VOLUME`. */

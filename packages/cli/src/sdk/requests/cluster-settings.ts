@@ -19,6 +19,7 @@ export interface ClusterSettingsChange {
   restartLeaseSeconds?: number;
   outageWaitSeconds?: number;
   replicaWaitSeconds?: number;
+  reserveStopped?: boolean;
   clockErrorPercent?: number;
   fenceMarginMs?: number;
   address?: string;
@@ -85,6 +86,7 @@ const PARSERS = new Map<string, (text: string) => ClusterSettingsChange>([
   ['replace-after', (text) => ({ replaceAfterSeconds: parseReplaceAfter(text) })],
   ['strategy', (text) => ({ strategy: parseChoice('strategy', text, STRATEGIES) })],
   ['overcommit.vcpu', (text) => ({ vcpuOvercommit: parseOvercommit(text) })],
+  ['reserve-stopped', (text) => ({ reserveStopped: parseChoice('reserve-stopped', text, ['on', 'off']) === 'on' })],
   ['lease-ttl', (text) => ({ leaseTtlSeconds: parseLeaseTtl(text) })],
   ['restart-lease', (text) => ({ restartLeaseSeconds: parseWait('restart-lease', text) })],
   ['outage-wait', (text) => ({ outageWaitSeconds: parseWait('outage-wait', text) })],

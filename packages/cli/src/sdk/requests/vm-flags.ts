@@ -249,6 +249,13 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     flag('--priority <n>', 'scheduling priority, -1000 to 1000; higher may preempt lower (default: 0)')
       .sets('spec', 'priority', one(parsePriority))
       .removedBy('default'),
+    flag('--reserve', 'keep its vCPUs and memory while it is stopped, so that it can always start')
+      .sets(
+        'spec',
+        'reserve',
+        one((): true => true),
+      )
+      .removedBy('false'),
     flag('--disposable', 'any move, failover or preemption may delete its disks')
       .sets(
         'spec',

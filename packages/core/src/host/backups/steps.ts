@@ -85,11 +85,12 @@ export function createdVm(state: ClusterState, { creates }: BackupJob): Vm | und
 
 function manifestOf({ state, job }: Begun, snapshot: Snapshot | undefined): Manifest {
   assert(job.saved !== undefined && state.cluster !== undefined, 'an active job that saves a VM has its spec');
-  const volumes = (snapshot?.parts ?? []).map(({ name, sizeMib, fsType, madeAs }) => ({
+  const volumes = (snapshot?.parts ?? []).map(({ name, sizeMib, fsType, madeAs, usedMib }) => ({
     name,
     sizeMib,
     fsType,
     madeAs,
+    ...(usedMib !== undefined && { dataMib: usedMib }),
   }));
   const { atMs = job.createdAtMs, consistency = 'stopped' } = snapshot?.moment ?? {};
   return { format: 1, ...job.saved, cluster: state.cluster.id, atMs, consistency, volumes };

@@ -99,7 +99,8 @@ function volumesToTake(input: SnapshotInput, snapshot: Snapshot): Taken[] | stri
   for (const { uid, sizeMib } of snapshot.parts) {
     const volume = volumeOf(state, uid)?.volume;
     if (volume === undefined) continue;
-    const taken = { ...hostVolume(volume), writer: volume.writer };
+    const unfillableMib = state.indexes.unused.emptyMib(hostId, volume.pool);
+    const taken = { ...hostVolume(volume), writer: volume.writer, ...(unfillableMib > 0 && { unfillableMib }) };
     if (volume.mirror === undefined) {
       volumes.push({ ...taken, ...(isKept && promised(input, snapshot, volume.pool)) });
       continue;

@@ -23,6 +23,7 @@ import { type CpuHost, cpuHold, withCpu } from './guest-cpu.ts';
 import type { LiveReport, LiveStep } from './live.ts';
 import type { VmPortsInUse } from './ports-in-use.ts';
 import type { VmMoveBuilt } from './prepare.ts';
+import { roomHold } from './room-hold.ts';
 import { secretHold } from './secret-hold.ts';
 import type { Seen } from './seen.ts';
 import { type Builder, type SourcesCommand, withSources } from './sources.ts';
@@ -117,6 +118,7 @@ export function beginPass(input: ReconcileInput): Pass {
     if (process !== undefined || !isLostIndex(state.cluster, managed.epoch)) misnamed.set(managed.uid, found);
   }
   const startHold = (vm: Vm) =>
+    roomHold(state, vm, hostId) ??
     imageHold(state, vm, hostId) ??
     mirrorHold(state, vm, hostId, input.mirrors) ??
     volumeHold(state, vm, hostId, input.volumes) ??

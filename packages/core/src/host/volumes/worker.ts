@@ -99,7 +99,9 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
       if (message !== undefined)
         return { ...facts, failure: { message: message.slice(0, POOL_TEXT_MAX), sinceMs: known?.sinceMs ?? wallMs } };
       const { health } = this.#found?.unsound?.find(({ pool }) => pool === old.name) ?? {};
-      return { ...facts, ...(this.#found?.full?.includes(old.name) && { isFull: true }), ...(health && { health }) };
+      const low = this.#found?.low?.find(({ pool }) => pool === old.name)?.space;
+      const isFull = this.#found?.full?.includes(old.name);
+      return { ...facts, ...(isFull && { isFull }), ...(low && { low }), ...(health && { health }) };
     });
   }
 

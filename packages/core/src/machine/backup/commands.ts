@@ -50,6 +50,8 @@ const restore = z.strictObject({
   identity: since(6, 'refuse', bootIdentitySchema.optional()),
   /** `spec` has the real sizes of the volumes. The VM's spec gets these, from before they grew. */
   specSizes: since(6, 'omit', z.array(volumeSizeSchema).max(VOLUMES_MAX).optional()),
+  /** MiB of data in each volume. Set if only that fits into the host's pools. */
+  dataMib: since(8, 'refuse', z.array(z.int().min(0)).max(VOLUMES_MAX).optional()),
   /** The host gets only the volumes, because it cannot run the VM. */
   dataOnly: since(6, 'refuse', yes),
   leftOut: since(6, 'omit', leftOutSchema.optional()),

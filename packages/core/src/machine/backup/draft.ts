@@ -24,13 +24,14 @@ import { OLD_HOSTS_TEXT } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
 import { draftAddresses } from '../network/address-allocation.ts';
 import { claimProblem, portClaims } from '../network/cluster-ports.ts';
-import { type Misfit, misfits } from '../placement/fit.ts';
+import type { Misfit } from '../placement/fit.ts';
 import { explainMisfit, remedy } from '../placement/fit-text.ts';
 import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';
 import { takenMacs } from '../vm/macs.ts';
 import { draftVm } from '../vm/vm.ts';
 import { freeMib, roomProblem } from '../volume/room.ts';
+import { fitsThin, overcommitNotes, unwrittenMib, withData } from '../volume/thin.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
 import {
   type Drop,
@@ -48,7 +49,7 @@ import {
   reportsOf,
   unpinned,
 } from './left-out.ts';
-import { barsData } from './restored-vm.ts';
+import { barsData, restoreMisfits } from './restored-vm.ts';
 
 /** What a user may change about a restored VM. */
 export interface RestoreChoices {
@@ -61,6 +62,8 @@ export interface RestoreChoices {
   readonly mustStart?: boolean;
   /** The declared volumes of the backup. */
   readonly declared?: readonly DeclaredVolume[] | undefined;
+  /** MiB of data in each volume of the backup. It counts if no host has room for their sizes. */
+  readonly dataMib?: readonly number[] | undefined;
 }
 
 /** A restore that can be made. */
@@ -74,6 +77,8 @@ export interface RestorePlan {
   readonly leftOut: LeftOut[];
   /** With their pools on the host. */
   readonly declared?: DeclaredVolume[];
+  /** Set if only the data of the volumes fits. */
+  readonly dataMib?: readonly number[];
 }
 
 /** Why a restore cannot be made. */
@@ -190,13 +195,14 @@ function clusterDrops(state: ClusterState, name: string, wanted: VmSpec, nowMs: 
 }
 
 /** Finds other pools for the volumes that do not fit into their own. A volume that fits nowhere stays, and is a misfit. */
-function poolDrops(state: ClusterState, spec: VmSpec, host: Host): Drop[] {
+function poolDrops(state: ClusterState, spec: VmSpec, host: Host, dataMib?: readonly number[]): Drop[] {
   const unpaired = (pool: string): string | undefined => {
     const inPool = volumeSpecs(spec).filter((one) => (one.pool ?? DEFAULT_POOL) === pool);
     return peerProblem(state, host, [{ pool, sizeMib: inPool.reduce((sum, { sizeMib }) => sum + sizeMib, 0) }]);
   };
   const working = poolNames(host).filter((pool) => (poolFailure(host, pool) ?? unpaired(pool)) === undefined);
-  const free = new Map(working.map((pool) => [pool, freeMib(state, host, pool) ?? 0]));
+  const thinMib = (pool: string): number => (dataMib === undefined ? 0 : unwrittenMib(state, host, pool));
+  const free = new Map(working.map((pool) => [pool, Math.max(thinMib(pool), freeMib(state, host, pool) ?? 0)]));
   const room = (pool: string): number => free.get(pool) ?? 0;
   const takes = (pool: string, sizeMib: number): boolean => {
     if (room(pool) < sizeMib) return false;
@@ -208,6 +214,7 @@ function poolDrops(state: ClusterState, spec: VmSpec, host: Host): Drop[] {
     (spec.maxLossSeconds !== undefined && blocksReplicas(host, pool) ? 2 : 0) +
     (pool === DEFAULT_POOL ? 0 : 1);
   const homeless = volumeSpecs(spec)
+    .map((volume, position) => ({ ...volume, sizeMib: dataMib?.[position] ?? volume.sizeMib }))
     .toSorted((a, b) => b.sizeMib - a.sizeMib)
     .filter(({ pool = DEFAULT_POOL, sizeMib }) => !takes(pool, sizeMib));
   return homeless.flatMap(({ name, sizeMib, pool: own = DEFAULT_POOL }) => {
@@ -221,11 +228,18 @@ function poolDrops(state: ClusterState, spec: VmSpec, host: Host): Drop[] {
 }
 
 /** The declared volumes on a host: in their own pools if those have room, and else together in another one. */
-function declaredOn(state: ClusterState, host: Host, { declared = [], pool: asked }: RestoreChoices): DeclaredVolume[] {
+function declaredOn(state: ClusterState, host: Host, choices: RestoreChoices): DeclaredVolume[] {
+  const { declared = [], pool: asked, dataMib } = choices;
   const allIn = (pool: string) => declared.map((one) => ({ ...one, pool }));
   if (asked !== undefined) return allIn(asked);
+  const hasRoom = (volumes: readonly DeclaredVolume[]) => {
+    const thin = withData(volumes, dataMib?.slice(-declared.length));
+    return (
+      roomProblem(state, host, volumes) === undefined || volumes.every(({ pool }) => fitsThin(state, host, pool, thin))
+    );
+  };
   const fits = (volumes: readonly DeclaredVolume[]) =>
-    roomProblem(state, host, volumes) === undefined && volumes.every(({ pool }) => !poolEngine(host, pool));
+    hasRoom(volumes) && volumes.every(({ pool }) => !poolEngine(host, pool));
   return [[...declared], ...poolNames(host).map(allIn)].find(fits) ?? [...declared];
 }
 
@@ -299,14 +313,14 @@ function optionOn(state: State, host: Host, base: VmSpec, choices: RestoreChoice
   const { name } = choices;
   const all = (spec: VmSpec): readonly Misfit[] | undefined => {
     const draft = draftOf(state, name, spec, declaredOn(state, host, choices));
-    return draft.type === 'refused' ? undefined : misfits(draft.vm, host, state.indexes);
+    return draft.type === 'refused' ? undefined : restoreMisfits(state, draft.vm, host, choices.dataMib);
   };
   const lasting = (spec: VmSpec) => all(spec)?.filter((one) => !isPassing(one, host, nowMs));
   const { host: pinned = host.name } = base.placement;
   const why = `host ${pinned} ${state.hostByName(pinned) === undefined ? 'does not exist' : 'cannot take it'}`;
   const forData = [
     ...(pinned === host.name ? [] : [dropHost(pinned, why)]),
-    ...(choices.pool === undefined ? poolDrops(state, base, host) : []),
+    ...(choices.pool === undefined ? poolDrops(state, base, host, choices.dataMib) : []),
   ];
   const spec = dropped(base, forData);
   const against = lasting(spec) ?? [];
@@ -364,17 +378,24 @@ export function planRestore(
   const base = dropped(wanted, everywhere);
   const draft = draftOf(state, name, unpinned(base), choices.declared);
   if (draft.type === 'refused' && !draft.verdict.ok) return refused(draft.verdict.error.message);
-  const options = hosts.map((host) => optionOn(state, host, base, choices, nowMs));
-  const best = bestOf(state, options);
+  const optionsFor = (asked: RestoreChoices) => hosts.map((host) => optionOn(state, host, base, asked, nowMs));
+  const whole = { ...choices, dataMib: undefined };
+  const options = optionsFor(whole);
+  const fitting = bestOf(state, options);
+  const counted = fitting === undefined ? choices : whole;
+  const { dataMib } = counted;
+  const best = fitting ?? (dataMib && bestOf(state, optionsFor(counted)));
   if (best === undefined) {
     const reasons = options.slice(0, HOSTS_SHOWN).map(({ host, barred }) => hostText(host, barred));
     const size = formatSizeMib(
       [...volumeSpecs(wanted), ...(choices.declared ?? [])].reduce((sum, { sizeMib }) => sum + sizeMib, 0),
     );
     const lacksRoom = options.some(({ barred }) => barred.some(({ rule }) => rule === 'disk'));
-    const wayOut = lacksRoom
-      ? `. Its volumes count with ${size}: if their data is smaller, raise the pool's \`overcommit\``
-      : '';
+    const advice =
+      dataMib === undefined
+        ? `. Its volumes count with ${size}: if their data is smaller, raise the pool's \`overcommit\``
+        : `. Not even its ${formatSizeMib(dataMib.reduce((sum, mib) => sum + mib, 0))} of data fit: free some space, or add a larger pool`;
+    const wayOut = lacksRoom ? advice : '';
     return refused(`no host can take the data of VM ${name}: ${reasons.join('; ')}${wayOut}`);
   }
   const { host, passing } = best;
@@ -389,7 +410,7 @@ export function planRestore(
   const drops = [...everywhere, ...best.drops];
   const unmirrored = mirrorRefusal(state, dropped(wanted, drops), host);
   if (unmirrored !== undefined) return refused(unmirrored);
-  const declared = declaredOn(state, host, choices);
+  const declared = declaredOn(state, host, counted);
   const mirrored = declared.find(({ pool }) => poolEngine(host, pool) !== undefined);
   if (mirrored !== undefined)
     return refused(`${mirrored.declared.path} cannot be in the mirrored pool ${mirrored.pool}: choose another --pool`);
@@ -407,5 +428,12 @@ export function planRestore(
     dataOnly: drops.some(({ rule }) => rule === 'start'),
     mayStart: stopping.length === 0,
     ...(declared.length > 0 && { declared }),
+    ...(dataMib && { dataMib }),
   };
+}
+
+/** A note for each pool that a plan overcommits. */
+export function thinNotes(state: ClusterState, { host, spec, declared = [], dataMib }: RestorePlan): string[] {
+  const volumes = volumeSpecs(spec).map(({ pool = DEFAULT_POOL, sizeMib }) => ({ pool, sizeMib }));
+  return overcommitNotes(state, host, withData([...volumes, ...declared], dataMib));
 }

@@ -1,9 +1,11 @@
 /** Plans a restore into an existing VM: its host, and what the backup does not bring back. */
+
 import { firstFew } from '../../base/first-few.ts';
 import type { Manifest } from '../../model/backup-job.ts';
 import { keysOf, keysWithout, setsKeysAtBoot } from '../../model/guest-keys.ts';
 import { type Host, hostCapacity } from '../../model/host.ts';
 import { labelPairs } from '../../model/placement.ts';
+import { withRoom } from '../../model/reservation.ts';
 import { keysText } from '../../model/ssh-key.ts';
 import { bootOf, type Vm, vmResources, vmVolumes } from '../../model/vm.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
@@ -11,7 +13,8 @@ import { explainMisfit } from '../placement/fit-text.ts';
 import { newestReplica } from '../snapshot/replicas.ts';
 import type { ClusterState } from '../state/state.ts';
 import { buildCauses } from '../vm/spec-changes.ts';
-import { inPlaceProblem, isLost } from './in-place.ts';
+import { overcommitNotes } from '../volume/thin.ts';
+import { inPlaceProblem, isLost, roomInPlace } from './in-place.ts';
 import { activeJobs } from './queue.ts';
 
 /** Maximum number of fields that a note names. */
@@ -19,7 +22,7 @@ const FIELDS_NAMED = 4;
 
 /** Why a VM without a host could not start on this one, once its data is there. */
 function againstStart(state: ClusterState, vm: Vm, host: Host): Misfit[] {
-  return vm.assignment === null ? misfits(vm, host, state.indexes).filter(({ rule }) => rule !== 'data') : [];
+  return vm.assignment === null ? misfits(withRoom(vm), host, state.indexes).filter(({ rule }) => rule !== 'data') : [];
 }
 
 /** The VMs that get their data on a host now, and have no host yet. */
@@ -89,6 +92,7 @@ export function* inPlaceNotes(state: ClusterState, vm: Vm, manifest: Manifest, h
   const { name, spec, stateVersion } = vm;
   yield* volumeNotes(vm, manifest);
   yield* riskNotes(state, vm, manifest);
+  yield* overcommitNotes(state, host, roomInPlace(vm, manifest.volumes, host));
   const changed = buildCauses(manifest.spec, spec).filter((field) => field !== 'source.volumes');
   if (changed.length > 0)
     yield `only the data is restored: ${name} keeps its present ${firstFew(changed, FIELDS_NAMED)}, unlike in the backup`;

@@ -8,8 +8,17 @@ import type { BackupJob, Replaces } from '../../model/backup-job.ts';
 import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
 import type { Host } from '../../model/host.ts';
 import { copyMib, poolEngine } from '../../model/mirror.ts';
+import { withRoom } from '../../model/reservation.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
-import { DEFAULT_POOL, lineOf, renamed, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
+import {
+  DEFAULT_POOL,
+  lineOf,
+  renamed,
+  type StoredVolume,
+  usedMib,
+  type VmVolume,
+  volumeUid,
+} from '../../model/volume.ts';
 import { inForce } from '../in-force.ts';
 import { OLD_HOSTS_TEXT, withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
@@ -22,7 +31,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { setPower, unknownVm } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
-import { usedMib } from '../volume/room.ts';
+import type { Filled } from '../volume/thin.ts';
 import { applyVolumeDelete } from '../volume/volume.ts';
 import { changingPool } from '../volume/volume-of.ts';
 import { letGo, ownVolume } from '../volume/volumes.ts';
@@ -104,17 +113,20 @@ export function inPlaceProblem(state: ClusterState, vm: Vm, saved: readonly Save
     placeProblem(state, vm, saved, host.id) ??
     mirrorProblem(state, vm, saved, host);
   if (misfit !== undefined) return `${misfit}. With --as, the backup becomes another VM`;
-  const needed = saved.map((one) => {
+  const keepsData = vmVolumes(vm).some((one) => one.created && one.place?.hostId === host.id && !isLost(state, one));
+  const needed = roomInPlace(vm, saved, host).filter(({ sizeMib }) => sizeMib > 0);
+  const data = saved.map((one) => ({ ...roomFor(vm, one), dataMib: one.dataMib }));
+  return roomBesideProblem(state, host, needed, data, keepsData);
+}
+
+/** The further room for each volume of a backup. A new volume takes over the empty part of the old one. */
+export function roomInPlace(vm: Vm, saved: readonly Saved[], host: Host): Filled[] {
+  return saved.map((one) => {
     const old = namesake(vm, one);
     const { pool, sizeMib } = roomFor(vm, one);
     const takenOverMib = old?.created && old.place?.hostId === host.id ? old.sizeMib - usedMib(old) : 0;
-    return { pool, sizeMib: sizeMib - takenOverMib };
+    return { pool, sizeMib: sizeMib - takenOverMib, dataMib: one.dataMib };
   });
-  return roomBesideProblem(
-    state,
-    host,
-    needed.filter(({ sizeMib }) => sizeMib > 0),
-  );
 }
 
 /** `backupRestoreInPlace`. */
@@ -144,7 +156,7 @@ export function applyRestoreInPlace(tx: Transaction, command: BackupCommand<'bac
       ...roomFor(vm, one),
       created: true,
       writer: 0,
-      origin: { type: 'outside' },
+      origin: { type: 'outside', ...(one.dataMib !== undefined && { dataMib: one.dataMib }) },
       place: { hostId: host.id, host: host.name, since: index },
       formerVm: name,
       createdAtMs: tx.atMs,
@@ -253,6 +265,7 @@ export function endInPlace(tx: Transaction, replaces: Replaces, ok: boolean): vo
   const vm = replacedVm(tx.state, replaces);
   if (vm === undefined) return;
   if (ok ? replaces.start : replaces.hasStopped) setPower(tx, vm, 'running');
+  else if (vm.room === 'kept') tx.put(withRoom(vm));
   else if (ok && vm.assignment === null)
     tx.putVmStatus(vm, { ...vm.status, phase: 'stopped', reason: 'NotStarted', message: '' });
 }

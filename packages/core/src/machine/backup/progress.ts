@@ -2,6 +2,7 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type BackupJob, isActive } from '../../model/backup-job.ts';
+import { withRoom } from '../../model/reservation.ts';
 import { hasViewed } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { shortId } from '../../model/vm-backups.ts';
@@ -9,7 +10,7 @@ import { inForce } from '../in-force.ts';
 import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
-import { applyVmDelete, setPower } from '../vm/vm.ts';
+import { applyVmDelete, keepingRoom, setPower } from '../vm/vm.ts';
 import { withVolumes } from '../volume/volumes.ts';
 import { idleBases, needlessSnapshots } from './bases.ts';
 import type { BackupCommand } from './commands.ts';
@@ -101,6 +102,7 @@ function endRestore(tx: Transaction, job: BackupJob, name: string, { ok, message
   // A VM that has all its images may have been started, and may have new data.
   const isWhole = vm?.volumes?.every(({ origin }) => origin === undefined) === true;
   if (vm !== undefined && !isWhole) takeBack(tx, vm);
+  if (isWhole && vm?.room === 'kept') tx.put(withRoom(vm));
 }
 
 /** A backup no longer counts as the last good one of its VM. Returns the VM if it did. */
@@ -249,7 +251,7 @@ export function applyBackupExchange(tx: Transaction, command: BackupCommand<'bac
   if (typeof exchange === 'string') return unchanged();
   if (exchange.next === 'stop') {
     tx.put({ ...job, replaces: { ...job.replaces, hasStopped: true } });
-    return setPower(tx, exchange.vm, 'stopped');
+    return setPower(tx, keepingRoom(tx.state, exchange.vm), 'stopped');
   }
   if (exchange.next !== 'exchange') return unchanged();
   const kept = exchangeVolumes(tx, job, job.replaces, exchange);

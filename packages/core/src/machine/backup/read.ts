@@ -5,7 +5,7 @@ import type { Entry } from '../kind.ts';
 import { assign } from '../placement/assign.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
-import { applyVmCreate, unknownVm } from '../vm/vm.ts';
+import { applyVmCreate, keepingRoom, unknownVm } from '../vm/vm.ts';
 import { volumeSpecs, withVolumes } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import { addJob, queueRefusal } from './queue.ts';
@@ -19,13 +19,13 @@ export function takenText(name: string, isBackup: boolean): string {
 }
 
 /** The VM with volumes that wait for their images. */
-function waiting(vm: Vm, labels: readonly string[]): Vm {
+function waiting(vm: Vm, { labels, dataMib }: BackupCommand<'backupRestore'>): Vm {
   const volumes = vmVolumes(vm).map((volume, position) => {
     const madeAs = labels[position] ?? volume.name;
     return {
       ...volume,
       created: true,
-      origin: { type: 'outside' } as const,
+      origin: { type: 'outside', ...(dataMib?.[position] !== undefined && { dataMib: dataMib[position] }) } as const,
       ...(madeAs === volume.name ? {} : { madeAs }),
     };
   });
@@ -56,12 +56,15 @@ export function applyBackupRestore(
     );
     const vm = state.vm(name);
     if (!created.ok || vm === undefined) return created;
-    const assigned = command.dataOnly
-      ? placeVolumes(tx, vm, host)
-      : assign(tx, state.cluster ?? entry.cluster, vm, host, ' for its restore', { maker: 'user' });
+    // Volumes that are in place need no room in the assignment.
+    const withData = (command.dataOnly ?? command.dataMib) ? placeVolumes(tx, vm, host, command.dataMib) : done();
+    const assigned =
+      command.dataOnly || !withData.ok
+        ? withData
+        : assign(tx, state.cluster ?? entry.cluster, state.vm(name) ?? vm, host, ' for its restore', { maker: 'user' });
     const placed = state.vm(name);
     if (!assigned.ok || placed === undefined) return assigned.ok ? unknownVm(name) : assigned;
-    putRestored(tx, waiting(placed, command.labels), command);
+    putRestored(tx, waiting(after === 'stay' ? placed : keepingRoom(state, placed), command), command);
     const creates = { name, uid, start: after === 'start', ...(leftOut && { leftOut }) };
     const type = after === 'test' ? 'test' : 'restore';
     const asked = { creates, ...(schedule !== undefined && { schedule }) };

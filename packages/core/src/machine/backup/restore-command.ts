@@ -10,7 +10,7 @@ type Restore = BackupCommand<'backupRestore'>;
 /** The command that creates a VM by this plan. */
 export function restoreCommand(
   saved: SavedVm,
-  { spec, host, dataOnly, mayStart, leftOut, declared }: RestorePlan,
+  { spec, host, dataOnly, mayStart, leftOut, declared, dataMib }: RestorePlan,
   { name, uid, after, of }: Pick<Restore, 'name' | 'uid' | 'after' | 'of'>,
 ): Restore {
   const { volumes, stateVersion, hardware } = saved;
@@ -29,6 +29,7 @@ export function restoreCommand(
     ...(stateVersion === undefined ? {} : { stateVersion }),
     ...(machine && { identity: machine.identity }),
     ...(hardware && { hardware }),
+    ...(dataMib && { dataMib: [...dataMib] }),
     ...(dataOnly && { dataOnly }),
     ...(leftOut.length > 0 && { leftOut }),
   };

@@ -10,8 +10,10 @@ import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { unfit } from '../placement/assign.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
+import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, type Verdict } from '../verdict.ts';
+import { fitsThin, withData } from '../volume/thin.ts';
 import { withVolumes } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 
@@ -32,9 +34,17 @@ export function barsData({ rule }: Misfit): boolean {
   return ABOUT_DATA.has(rule);
 }
 
+/** Like `misfits`, for a restored VM. With `dataMib`, a pool needs room only for the data of its volumes. */
+export function restoreMisfits(state: ClusterState, vm: Vm, host: Host, dataMib?: readonly number[]): Misfit[] {
+  const volumes = withData(vmVolumes(vm), dataMib);
+  return misfits(vm, host, state.indexes).filter(
+    (one) => one.rule !== 'disk' || !fitsThin(state, host, one.pool, volumes),
+  );
+}
+
 /** Places the volumes of a new VM on a host, and leaves the VM without one. Like a preempted VM, it can only start there. */
-export function placeVolumes(tx: Transaction, vm: Vm, host: Host): Verdict {
-  const refusal = unfit(vm, host, misfits(vm, host, tx.state.indexes).filter(barsData), 'Try again');
+export function placeVolumes(tx: Transaction, vm: Vm, host: Host, dataMib?: readonly number[]): Verdict {
+  const refusal = unfit(vm, host, restoreMisfits(tx.state, vm, host, dataMib).filter(barsData), 'Try again');
   if (refusal !== undefined) return refusal;
   const place = { hostId: host.id, host: host.name, since: tx.index };
   const volumes = vmVolumes(vm).map((volume) => ({ ...volume, place, created: true }));

@@ -1,6 +1,7 @@
 /** Settings of the whole cluster. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import type { ClusterSettings } from '../../model/cluster.ts';
 import { type LeaseTiming, leaderLimitMs, leaseTimingOf, leaseTimingProblem } from '../../model/lease-timing.ts';
 import { outageWaitSeconds } from '../../model/outage.ts';
 import { DEFAULT_STRATEGY } from '../../model/placement.ts';
@@ -67,6 +68,7 @@ export function applyClusterSet(tx: Transaction, command: ClusterCommand<'cluste
     const change = `a failover that loses writes waits ${patience} s, ${before.replicaWaitSeconds ?? 0} s before`;
     tx.event(about, 'ReplicaWaitChanged', change);
   }
+  if (stoppedText(before) !== stoppedText(after)) tx.event(about, 'ReserveStoppedChanged', stoppedText(after));
   return done();
 }
 
@@ -74,6 +76,10 @@ export function applyClusterSet(tx: Transaction, command: ClusterCommand<'cluste
 export function applyClusterResumed(tx: Transaction, _: ClusterCommand<'clusterResumed'>, { cluster }: Entry): Verdict {
   tx.put({ ...cluster, resumedAtMs: tx.atMs });
   return done();
+}
+
+function stoppedText({ reserveStopped = true }: ClusterSettings): string {
+  return `stopped VMs keep their vCPUs and memory${reserveStopped ? '' : ' only with --reserve'}`;
 }
 
 function leaseText({ ttlMs, clockError, fenceMarginMs }: LeaseTiming): string {

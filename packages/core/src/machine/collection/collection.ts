@@ -1,4 +1,5 @@
 /** Carries out a plan in one log entry. Each step follows the rule of its command. */
+
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
 import { NEW_VOLUMES_MAX } from '../../model/volume.ts';
@@ -7,6 +8,7 @@ import { DEVICE } from '../device/kind.ts';
 import { IMAGE } from '../image/kind.ts';
 import type { Entry, Rule } from '../kind.ts';
 import { NETWORK } from '../network/kind.ts';
+import { declarePowerWithPending } from '../pending/start.ts';
 import { PROJECT } from '../project/kind.ts';
 import { VM_SET } from '../set/kind.ts';
 import { same } from '../state/difference.ts';
@@ -29,6 +31,7 @@ const RULES: { readonly [T in keyof Steps]: Rule<Steps[T]> } = {
   ...DEVICE.rules,
   ...VM.rules,
   ...VM_SET.rules,
+  vmSetPower: { ...VM.rules.vmSetPower, apply: declarePowerWithPending },
   volumeCreate: VOLUME.rules.volumeCreate,
 };
 

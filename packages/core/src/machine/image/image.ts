@@ -1,9 +1,11 @@
 /** Users add and delete images, and a spec that names the catalogue adds one. */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
 import type { Host } from '../../model/host.ts';
 import { type Image, type ImageCopy, type ImageRequest, imageNameFor, imageState } from '../../model/image.ts';
 import { neededImages, newUses } from '../../model/image-uses.ts';
+import { poolNames } from '../../model/pool.ts';
 import { projectOf } from '../../model/vm-name.ts';
 import { aboutVm } from '../about.ts';
 import { findProject } from '../project/find.ts';
@@ -13,6 +15,7 @@ import { inOrder } from '../state/in-order.ts';
 import { recordHash } from '../state/record-hash.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { unusedText } from '../volume/unused-text.ts';
 import type { ImageCommand } from './commands.ts';
 import { findDisk, snapshotDisk, type VmSource } from './from-vm.ts';
 import { poolFor } from './places.ts';
@@ -55,7 +58,12 @@ function firstCopy(
   if (host.reachable && pool !== undefined && pool === (named ?? pool))
     return { hostId: host.id, pool, since: tx.index };
   const which = named === undefined ? 'pool' : `pool ${named}`;
-  const why = host.reachable ? `has no ${which} that works, has free space and is not mirrored` : 'is unreachable';
+  const unused = (named === undefined ? poolNames(host) : [named]).flatMap((one) =>
+    tx.state.indexes.unused.in(host.id, one),
+  );
+  const why = host.reachable
+    ? `has no ${which} that works, has free space and is not mirrored${unusedText(unused)}`
+    : 'is unreachable';
   const wayOut = preferred === undefined ? 'choose another' : 'free some space there, or choose another pool';
   return no(ERROR_CODES.refused, `host ${host.name} ${why}: ${wayOut} for image ${name}`, { name });
 }

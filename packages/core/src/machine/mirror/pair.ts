@@ -12,6 +12,7 @@ import {
 } from '../../model/mirror.ts';
 import { poolCapacity, poolFailure } from '../../model/pool.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
+import { withRoom } from '../../model/reservation.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume.ts';
 import type { Entry } from '../kind.ts';
@@ -69,7 +70,7 @@ export function rankPeers(
     .filter((host) => host.id !== owner.id && poolEngine(host, pool) === 'drbd' && host.reachable)
     .filter(({ membership }) => membership !== 'joining' && membership !== 'leaving')
     .map((host) => {
-      const against = vm === undefined ? [] : misfits(vm, host, state.indexes);
+      const against = vm === undefined ? [] : misfits(withRoom(vm), host, state.indexes);
       const fits = against.every((misfit) => misfit.rule === 'data' || !isLasting(misfit));
       const rank = (fits ? 2 : 0) + (hostZone(host) === hostZone(owner) ? 0 : 1);
       return { host, rank, free: freeMib(state, host, pool) };

@@ -14,7 +14,7 @@ import type { VmCommand } from '../vm/commands.ts';
 import { causesText } from '../vm/spec-changes.ts';
 import { awaitingStart } from '../vm/split-update.ts';
 import { applyVmUpdate, changeSpec, draftUpdate } from '../vm/update.ts';
-import { applyVmRestart, applyVmSetPower } from '../vm/vm.ts';
+import { applyDeclaredPower, applyVmRestart, applyVmSetPower } from '../vm/vm.ts';
 
 /** The VM after its pending changes, or why they cannot take effect now. Nothing holds room for them. */
 export function draftPending(state: ClusterState, vm: Vm): { readonly vm: Vm } | { readonly error: ErrorBody } {
@@ -44,6 +44,11 @@ function takePending(tx: Transaction, name: string, verdict: Verdict): Verdict {
 /** `vmSetPower`. A stop takes the changes, so that the next start looks for the room that it really needs. */
 export function setPowerWithPending(tx: Transaction, command: VmCommand<'vmSetPower'>): Verdict {
   return takePending(tx, command.name, applyVmSetPower(tx, command));
+}
+
+/** The same, as a step of a collection. */
+export function declarePowerWithPending(tx: Transaction, command: VmCommand<'vmSetPower'>): Verdict {
+  return takePending(tx, command.name, applyDeclaredPower(tx, command));
 }
 
 /** `vmUpdate`, which may start or stop the VM too. */

@@ -1,6 +1,8 @@
 /** Describes why a VM does not fit on a host, and what would make it fit. */
+
 import type { MirrorGap } from '../../model/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
+import { unusedText } from '../volume/unused-text.ts';
 import type { Misfit } from './fit.ts';
 
 /** A size for people, rounded: `5.5G`. */
@@ -71,7 +73,7 @@ export function describeMisfit(misfit: Misfit): string {
     case 'disk': {
       const copies =
         misfit.copies === undefined ? '' : `, where full copies of the snapshots take ${size(misfit.copies)} more`;
-      return `has ${size(misfit.free)} free of ${size(misfit.capacity)} in its pool ${misfit.pool}${copies}`;
+      return `has ${size(misfit.free)} free of ${size(misfit.capacity)} in its pool ${misfit.pool}${copies}${unusedText(misfit.unused ?? [])}`;
     }
     case 'apart':
       return misfit.asked
@@ -109,11 +111,10 @@ function dataRemedy({ gap, on, volume }: Misfit & { rule: 'data' }, host: string
 
 /** What would make the VM fit on the host with this name: `free 2G of memory on n1`. */
 export function remedy(misfit: Misfit, host: string): string {
-  // A smaller spec is no way out: a stopped VM holds its old size until it has booted with the new one.
   if ('stopped' in misfit && isHeldByStopped(misfit)) {
     const lacking = misfit.needed - misfit.free;
     const amount = misfit.rule === 'vcpu' ? `${lacking} vcpu` : `${size(lacking)} of memory`;
-    return `delete or move VMs to free ${amount} on ${host}, or raise overcommit.${misfit.rule} in its configuration`;
+    return `free ${amount} on ${host}, as with n3xctl cluster set reserve-stopped=off or vm update --no-reserve`;
   }
   switch (misfit.rule) {
     case 'pinned':

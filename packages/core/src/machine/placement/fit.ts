@@ -13,6 +13,7 @@ import type { Labels } from '../../model/names.ts';
 import { type Domain, hasPair, type LabelPair, labelPairs } from '../../model/placement.ts';
 import { blocksReplicas, poolAbilities, poolCapacity, poolFailure, poolHealth, poolNames } from '../../model/pool.ts';
 import { type QemuProblem, qemuProblem } from '../../model/qemu.ts';
+import { isIdle } from '../../model/reservation.ts';
 import { type LinkProblem, trunkProblem } from '../../model/trunk.ts';
 import { bootOf, isFenced, type Vm, vmResources, vmVolumes } from '../../model/vm.ts';
 import { isConnected } from '../../model/vm-address.ts';
@@ -20,6 +21,7 @@ import { isHostBound, mayLoseData } from '../../model/vm-data.ts';
 import { isElsewhere } from '../../model/volume.ts';
 import { inProject, pairsInProject } from '../state/label-scope.ts';
 import { type Loads, type Occupancy, type PortKey, vmPorts } from '../state/occupancy.ts';
+import type { UnusedImage } from '../state/unused-data.ts';
 import { assignedMib, snapshotCopiesMib } from '../volume/room.ts';
 
 /** In virtual CPUs, or in MiB. */
@@ -74,6 +76,8 @@ export type Misfit =
       readonly needed: number;
       /** The part of `needed` that is for full copies of snapshots. Absent when there are none. */
       readonly copies?: number;
+      /** The data in the pool that no VM uses. Absent when there is none. */
+      readonly unused?: readonly UnusedImage[];
       readonly free: number;
       readonly capacity: number;
     }
@@ -96,6 +100,8 @@ export interface Needs {
   readonly vm: Vm;
   readonly vcpu: number;
   readonly memoryMib: number;
+  /** Whether it holds nothing. A host must then only be large enough. */
+  readonly isIdle: boolean;
   /** Whether it may run only under a lease. */
   readonly isFenced: boolean;
   readonly requireLabels: readonly (readonly [key: string, value: string])[];
@@ -119,6 +125,7 @@ export function needsOf(vm: Vm): Needs {
     vm,
     vcpu,
     memoryMib,
+    isIdle: isIdle(vm),
     isFenced: isFenced(vm.spec),
     requireLabels: isEmpty(requireLabels) ? NOTHING : Object.entries(requireLabels),
     pairs: pairsInProject(vm),
@@ -266,8 +273,10 @@ function poolMisfits(needed: PoolNeeds, host: Host, loads: Loads, before: Found)
       continue;
     }
     const free = capacity - assignedMib(loads, host, pool);
-    if (mib + copies > free)
-      found = and(found, { rule: 'disk', pool, needed: mib + copies, free, capacity, ...(copies > 0 && { copies }) });
+    if (mib + copies <= free) continue;
+    const unused = loads.unused.in(host.id, pool);
+    const parts = { ...(copies > 0 && { copies }), ...(unused.length > 0 && { unused }) };
+    found = and(found, { rule: 'disk', pool, needed: mib + copies, free, capacity, ...parts });
   }
   return found;
 }
@@ -342,11 +351,11 @@ export function misfitsOf(needs: Needs, host: Host, loads: Loads, load: Occupanc
   const capacity = hostCapacity(host);
   const freeVcpu = capacity.vcpu - load.vcpu;
   const freeMemory = capacity.memoryMib - load.memoryMib;
-  if (vcpu > freeVcpu) {
+  if (vcpu > (needs.isIdle ? capacity.vcpu : freeVcpu)) {
     const stopped = load.stoppedVcpu;
     found = and(found, { rule: 'vcpu', needed: vcpu, free: freeVcpu, capacity: capacity.vcpu, stopped });
   }
-  if (memoryMib > freeMemory) {
+  if (memoryMib > (needs.isIdle ? capacity.memoryMib : freeMemory)) {
     const stopped = load.stoppedMib;
     found = and(found, { rule: 'memory', needed: memoryMib, free: freeMemory, capacity: capacity.memoryMib, stopped });
   }

@@ -35,11 +35,11 @@ t.test('a VM that does not fit learns how much stopped VMs hold', async (t) => {
   t.notMatch(explained(), 'stopped');
   lab.apply({ type: 'vmSetPower', name: 'old', power: 'stopped' });
   t.match(explained(), 'of 8 (stopped VMs hold 6) and has 3.5G of memory free of 16G (stopped VMs hold 12G)');
-  t.match(explained(), /delete or move VMs to free 3 vcpu on n1.*overcommit.memory in its configuration$/);
+  t.match(explained(), /free 3 vcpu on n1.*reserve-stopped=off or vm update --no-reserve$/);
   t.match(said(lab.assign('new')), 'stopped VMs hold 6');
   const grow = (name: string) =>
     said(lab.apply({ type: 'vmUpdate', name, spec: sampleSpec({ memoryMib: 16_384 }), rebuild: false }));
-  t.match(grow('small'), '(stopped VMs hold 12G). To fit, delete or move VMs');
+  t.match(grow('small'), '(stopped VMs hold 12G). To fit, free 12G of memory on n1');
   t.notMatch(grow('old'), 'stopped', 'its own share does not count');
   lab.apply({ type: 'vmDelete', name: 'old' });
   lab.apply({ type: 'vmRemoved', name: 'old', uid: 'uid-old', hostId: 1, epoch });

@@ -2,11 +2,12 @@
  * Restores a snapshot of a VM that runs: it shuts down, gets the volumes, and starts again. The log has each step, so
  * the VM also starts again if the client is gone, or if the restore has become impossible meanwhile.
  */
+import { withRoom } from '../../model/reservation.ts';
 import type { Vm } from '../../model/vm.ts';
 import { aboutVm } from '../about.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
-import { setPower } from '../vm/vm.ts';
+import { keepingRoom, setPower } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import { volumeOf } from '../volume/volume-of.ts';
 import type { SnapshotCommand } from './commands.ts';
@@ -25,7 +26,11 @@ function stopFor(tx: Transaction, vm: Vm | undefined, wanted: Restore): Verdict 
   if (vm?.power !== 'running' || vm.assignment === null) return undefined;
   const trial = restore(tx, vm, wanted, true);
   if (!trial.ok) return trial;
-  const stopped = setPower(tx, { ...vm, stoppedForRestore: { ...wanted, epoch: vm.assignment.epoch } }, 'stopped');
+  const stopped = setPower(
+    tx,
+    { ...keepingRoom(tx.state, vm), stoppedForRestore: { ...wanted, epoch: vm.assignment.epoch } },
+    'stopped',
+  );
   return stopped.ok ? done({ stops: vm.name }) : stopped;
 }
 
@@ -51,7 +56,9 @@ function startAgain(tx: Transaction, name: string, failure: string | undefined):
   const vm = tx.put<Vm>(rest);
   if (failure !== undefined) tx.event(aboutVm(name), 'RestoreFailed', `keeps its present data: ${failure}`, 'error');
   const started = vm.deleting || vm.power === 'running' ? unchanged() : setPower(tx, vm, 'running');
-  if (!started.ok) tx.event(aboutVm(name), 'StaysStopped', `does not start again: ${started.error.message}`, 'error');
+  if (started.ok) return;
+  tx.event(aboutVm(name), 'StaysStopped', `does not start again: ${started.error.message}`, 'error');
+  if (vm.room === 'kept') tx.put(withRoom(vm));
 }
 
 /** `vmStoppedForRestore`. */

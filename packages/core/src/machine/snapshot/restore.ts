@@ -8,7 +8,15 @@ import type { Host } from '../../model/host.ts';
 import { isPending, type Snapshot, type SnapshotPart, snapshotIndex } from '../../model/snapshot.ts';
 import { type PastRevision, type Vm, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
-import { lineOf, madeAt, type StoredVolume, type VmVolume, volumeUid, withoutPoolMove } from '../../model/volume.ts';
+import {
+  lineOf,
+  madeAt,
+  type StoredVolume,
+  usedMib,
+  type VmVolume,
+  volumeUid,
+  withoutPoolMove,
+} from '../../model/volume.ts';
 import { inForce } from '../in-force.ts';
 import { withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
@@ -20,7 +28,8 @@ import { differsOnlyInVolumes } from '../vm/rollback.ts';
 import { draftUpdate, putUpdate } from '../vm/update.ts';
 import { unknownVm } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
-import { failureProblem, idleMib, moreRoomText, shortage, usedMib } from '../volume/room.ts';
+import { countsByData, failureProblem, freeMib, idleMib, moreRoomText, shortage } from '../volume/room.ts';
+import { type Filled, fitsThin } from '../volume/thin.ts';
 import { unknownVolume, volumeOf } from '../volume/volume-of.ts';
 import { ownVolume, volumeSpecs } from '../volume/volumes.ts';
 import type { SnapshotCommand } from './commands.ts';
@@ -151,24 +160,41 @@ function inPlace(tx: Transaction, snapshot: Snapshot, volumes: readonly VmVolume
   if (over !== undefined) return over;
   const replaced = replacements(tx.index, snapshot, volumes, host);
   // Each new volume takes over the room of the old one. No guest writes to a replaced volume, so only its data counts.
-  const data = volumes.map((volume) => ({ pool: volume.pool, sizeMib: usedMib(volume) }));
+  const data = volumes.map((volume) => {
+    const stored = tx.state.table('volume').get(volume.uid);
+    const hasNoRoom = stored !== undefined && countsByData(tx.state, stored);
+    return { pool: volume.pool, sizeMib: hasNoRoom ? volume.sizeMib : usedMib(volume) };
+  });
+  // In a pool that a restore has overcommitted, nothing is unassigned.
+  const thin = volumes
+    .filter(({ pool }) => (freeMib(tx.state, host, pool) ?? 0) < 0)
+    .map((volume) => ({ ...volume, dataMib: usedMib(volume) }));
   const problem =
-    roomBesideProblem(tx.state, host, inForce(tx.state, 6) ? data : volumes) ??
+    roomBesideProblem(tx.state, host, inForce(tx.state, 6) ? data : volumes, thin) ??
     peerProblem(tx.state, host, volumes, vm && withoutVolumes(vm, volumes));
   return problem === undefined ? replaced : refuse(snapshot, problem);
 }
 
-/** Why a host lacks the further room for a restore. The empty parts of replaced volumes count as free. */
+/**
+ * Why a host lacks the further room for a restore. The empty parts of replaced volumes count as free. A pool also has room
+ * if the data of `thin` fits. `keepsData`: the host has current data that stays.
+ */
 export function roomBesideProblem(
   state: ClusterState,
   host: Host,
   needed: readonly Pick<VmVolume, 'pool' | 'sizeMib'>[],
+  thin: readonly Filled[],
+  keepsData = true,
 ): string | undefined {
   const broken = failureProblem(host, needed);
   if (broken !== undefined) return `${host.name} ${broken}`;
-  const spareMib = (pool: string): number => idleMib(state, host, pool, (one) => one.replaced !== undefined);
-  const full = shortage(state, host, needed, inForce(state, 6) ? spareMib : undefined);
-  return full && `the current data is kept beside it, and ${host.name} ${full}. ${roomAdvice(host)}`;
+  const spareMib = (pool: string): number =>
+    idleMib(state, host, pool, (one) => one.replaced !== undefined && !countsByData(state, one));
+  const lacking = needed.filter(({ pool }) => !fitsThin(state, host, pool, thin));
+  const full = shortage(state, host, lacking, inForce(state, 6) ? spareMib : undefined);
+  return (
+    full && `${keepsData ? 'the current data is kept beside it, and ' : ''}${host.name} ${full}. ${roomAdvice(host)}`
+  );
 }
 
 function roomAdvice(host: Host | undefined): string {

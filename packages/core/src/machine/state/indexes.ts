@@ -8,6 +8,7 @@ import type { Device } from '../../model/device.ts';
 import type { Image } from '../../model/image.ts';
 import { displacedBy, moveTargetId } from '../../model/move.ts';
 import type { LabelPair } from '../../model/placement.ts';
+import { isAtRest } from '../../model/reservation.ts';
 import type { Snapshot } from '../../model/snapshot.ts';
 import { predecessorNames } from '../../model/start-order.ts';
 import { isFenced, type Vm, vmPriority, vmVolumes } from '../../model/vm.ts';
@@ -18,6 +19,7 @@ import { LabelCounts } from './label-counts.ts';
 import { type Loads, Occupancy } from './occupancy.ts';
 import { type ProjectUse, ProjectUses } from './project-use.ts';
 import { SnapshotIndexes } from './snapshot-indexes.ts';
+import { UnusedData } from './unused-data.ts';
 
 /** The first vsock CID that n3x allocates is one higher. Lower ones are reserved, or free for users to pick. */
 export const CID_BASE = 1000;
@@ -52,6 +54,7 @@ function isLeased({ spec, power, status, fenceChange }: Vm): boolean {
 export class VmIndexes implements Loads {
   readonly snapshots = new SnapshotIndexes();
   readonly images = new ImageIndexes();
+  readonly unused = new UnusedData();
   readonly devices = new Map<string, Device>();
   readonly #byHost = new Map<number, HostIndex>();
   readonly #zoneOfHost = new Map<number, string>();
@@ -64,6 +67,8 @@ export class VmIndexes implements Loads {
   readonly #priorities = new Map<number, number>();
   readonly #projects = new ProjectUses();
   readonly #waiting = new Set<string>();
+  readonly #awaitingRoom = new Set<string>();
+  readonly #idle = new Set<string>();
   readonly #moving = new Set<string>();
   readonly #unstarted = new Set<string>();
   readonly #protected = new Set<string>();
@@ -109,6 +114,16 @@ export class VmIndexes implements Loads {
   /** Names of pending VMs, in no particular order. */
   get waiting(): ReadonlySet<string> {
     return this.#waiting;
+  }
+
+  /** Names of the assigned VMs that have released their room, and should run or reserve it. In no particular order. */
+  get awaitingRoom(): ReadonlySet<string> {
+    return this.#awaitingRoom;
+  }
+
+  /** Names of the other assigned VMs that have released their room, in no particular order. */
+  get idle(): ReadonlySet<string> {
+    return this.#idle;
   }
 
   /** Names of VMs with volumes, in no particular order. */
@@ -188,7 +203,7 @@ export class VmIndexes implements Loads {
    * their way there.
    */
   stored(hostId: number, pool: string): number {
-    return this.#stored.get(hostId)?.get(pool) ?? 0;
+    return (this.#stored.get(hostId)?.get(pool) ?? 0) - this.unused.emptyMib(hostId, pool);
   }
 
   /** Uids of volumes whose old copy a host still has after a move, in no particular order. */
@@ -229,6 +244,7 @@ export class VmIndexes implements Loads {
     const { uid, created, place, former, pool, sizeMib } = volume;
     if (!created || place === undefined) return;
     this.snapshots.countVolume(volume, by);
+    this.unused.count(volume, by);
     this.#store(place.hostId, pool, by * sizeMib);
     if (volume.poolMove !== undefined) this.#store(place.hostId, volume.poolMove.pool, by * sizeMib);
     if (volume.mirror?.peer !== undefined) this.#store(volume.mirror.peer.hostId, pool, by * sizeMib);
@@ -407,6 +423,7 @@ export class VmIndexes implements Loads {
     if (vm.assignment === null) return;
     const { hostId } = vm.assignment;
     this.#host(hostId).vms.add(vm.name);
+    if (vm.room === 'released') (isAtRest(vm) && !vm.spec.reserve ? this.#idle : this.#awaitingRoom).add(vm.name);
     if (isLeased(vm)) this.#host(hostId).leased++;
     this.#take(hostId, vm);
     this.#everywhere.add(vm);
@@ -470,6 +487,7 @@ export class VmIndexes implements Loads {
     if (vm.assignment === null) return;
     const { hostId } = vm.assignment;
     this.#host(hostId).vms.delete(vm.name);
+    if (vm.room === 'released') for (const names of [this.#idle, this.#awaitingRoom]) names.delete(vm.name);
     if (isLeased(vm)) this.#host(hostId).leased--;
     this.#give(hostId, vm);
     this.#everywhere.remove(vm);

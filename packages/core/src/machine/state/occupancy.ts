@@ -13,6 +13,7 @@ import type { ImageIndexes } from './image-indexes.ts';
 import { LabelCounts, type PlaceKey } from './label-counts.ts';
 import { inProject, pairsInProject } from './label-scope.ts';
 import type { SnapshotIndexes } from './snapshot-indexes.ts';
+import type { UnusedData } from './unused-data.ts';
 
 /** Protocol and port on a host, as in `tcp/8080`. */
 export type PortKey = string;
@@ -254,6 +255,8 @@ export interface Loads {
   readonly snapshots: Pick<SnapshotIndexes, 'keptMib' | 'followingMib'>;
   /** The data in images. */
   readonly images: Pick<ImageIndexes, 'mib'>;
+  /** The data that no VM uses. */
+  readonly unused: Pick<UnusedData, 'in'>;
   /** The devices, by name. */
   readonly devices: ReadonlyMap<string, Device>;
 }
@@ -275,6 +278,7 @@ export function withoutVm(
     placed: (pair) => there.placed(pair),
     snapshots: loads.snapshots,
     images: loads.images,
+    unused: loads.unused,
     devices: loads.devices,
   };
 }
@@ -303,6 +307,7 @@ export function withVms(loads: Loads, hostId: number, zone: string, vms: readonl
     },
     snapshots: loads.snapshots,
     images: loads.images,
+    unused: loads.unused,
     devices: loads.devices,
     placed: (pair) => loads.placed(pair) + vms.filter((vm) => pairsInProject(vm).includes(pair)).length,
   };
@@ -322,6 +327,7 @@ export function withoutVms(loads: Loads, hostId: number, zone: string, vms: read
     stored: (id, pool) => loads.stored(id, pool),
     snapshots: loads.snapshots,
     images: loads.images,
+    unused: loads.unused,
     devices: loads.devices,
     placed: (pair) => loads.placed(pair) - vms.filter((vm) => pairsInProject(vm).includes(pair)).length,
   };

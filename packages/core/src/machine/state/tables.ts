@@ -119,6 +119,7 @@ export class StateTables {
         return undefined;
       case 'cluster':
         this.#cluster = object;
+        this.indexes.unused.setFormat(object.commandFormat);
         return undefined;
       case 'event':
         return this.history.pushEvent(object);

@@ -4,6 +4,7 @@ import { DEVICE_MISSING, usedDevices } from '../../model/device-uses.ts';
 import { VOLUMES_DIFFER, volumesDifferProblem } from '../../model/found-volumes-text.ts';
 import type { Host } from '../../model/host.ts';
 import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
+import { NO_ROOM } from '../../model/reservation.ts';
 import type { RestartCause } from '../../model/restarting.ts';
 import { isFenced, type Vm, type VmPhase, type VmStatus } from '../../model/vm.ts';
 
@@ -52,6 +53,8 @@ function held(vm: Vm): VmStatus {
   const differs = volumesDifferProblem(vm);
   if (differs !== undefined) return { ...status, reason: VOLUMES_DIFFER, message: differs.slice(0, 1024) };
   if (overQuota !== undefined) return { ...status, reason: 'QuotaExceeded', message: overQuota };
+  // Hosts cannot report this phase.
+  if (status.reason === NO_ROOM && vm.room === 'released') return { ...status, phase: 'pending' };
   // A stopped VM that was taken off a lost host gets no further report, so this reason would outlast the loss.
   if (status.phase === 'stopped' && status.reason === 'HostLost') return { ...status, reason: '', message: '' };
   return withDroppedDevices(vm);

@@ -223,6 +223,7 @@ export function checkVmStep(state: ClusterState, changes: readonly ObjectChange[
     checkVmAddresses(state, object, found);
     checkSetStep(state, object, changes, found);
     checkVmVolumes(object, index, found);
+    if (before?.kind === 'vm') checkReservation(state, before, object, found);
     const move = moveOf(object);
     if (move?.index === index) checkMove(state, object, found);
     const isAssigned = assignedAt(object) === index;
@@ -230,6 +231,19 @@ export function checkVmStep(state: ClusterState, changes: readonly ObjectChange[
     const former = before?.kind === 'vm' && before.takenFrom?.epoch === object.assignment?.epoch ? before : undefined;
     if (host !== undefined) checkArrival(state, object, host, isAssigned, found, former?.takenFrom?.load);
   }
+}
+
+/** Checks that a VM with a process holds its room, and that a VM has got its room back only where there was some. */
+function checkReservation(state: ClusterState, before: Vm, vm: Vm, found: string[]): void {
+  const host = state.host(vm.assignment?.hostId ?? 0);
+  if (host === undefined) return;
+  const hasProcess = vm.status.pid !== undefined;
+  if (vm.room === 'released' && hasProcess) found.push(`${vm.name} has a process, and holds no room`);
+  if (before.room !== 'released' || vm.room === 'released' || hasProcess) return;
+  const { vcpu, memoryMib } = hostCapacity(host);
+  const load = state.load(host.id);
+  if (load.vcpu > vcpu || load.memoryMib > memoryMib)
+    found.push(`${vm.name} has got room on ${host.name}, which then uses ${load.vcpu} vcpu and ${load.memoryMib} MiB`);
 }
 
 /** Checks `host` right after a VM was assigned to it, or room was reserved for one. A VM that returns may bring back its `formerLoad`. */
@@ -247,8 +261,10 @@ function checkArrival(
     memoryMib: Math.max(memoryMib, formerLoad?.memoryMib ?? 0),
   };
   const load = state.load(host.id);
-  if (load.vcpu > capacity.vcpu) found.push(`${vm.name}: ${host.name} has ${capacity.vcpu} vcpu but uses ${load.vcpu}`);
-  if (load.memoryMib > capacity.memoryMib) {
+  const holds = vm.room !== 'released';
+  if (holds && load.vcpu > capacity.vcpu)
+    found.push(`${vm.name}: ${host.name} has ${capacity.vcpu} vcpu but uses ${load.vcpu}`);
+  if (holds && load.memoryMib > capacity.memoryMib) {
     found.push(`${vm.name}: ${host.name} has ${capacity.memoryMib} MiB but uses ${load.memoryMib}`);
   }
   if (isAssigned) {

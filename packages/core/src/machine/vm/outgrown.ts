@@ -13,6 +13,8 @@ import { lastReady } from './revisions.ts';
  * Which resources a host lacks when a VM on it grows from `before` to `after`, as text; undefined when there is room.
  */
 export function lackOfRoom(state: ClusterState, host: Host, before: Vm, after: Vm): string | undefined {
+  // It asks for its room with the new size.
+  if (after.room === 'released') return undefined;
   const had = vmResources(before);
   const needs = vmResources(after);
   const capacity = hostCapacity(host);

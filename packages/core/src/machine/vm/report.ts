@@ -23,6 +23,7 @@ import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { declareNewPlaces } from '../volume/declared.ts';
 import { followMountPoints, forgetDetached } from '../volume/renamed.ts';
 import { withoutOldDiskCount } from '../volume/volumes.ts';
+import { withoutColdBuild } from './cold-build.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { tellDroppedPlaces, withReportedPlaces } from './data-places.ts';
 import { withoutFormerGrace } from './grace.ts';
@@ -123,7 +124,7 @@ function withStatus(vm: Vm, status: VmStatus): Vm {
   const isNewRun = status.pid !== vm.status.pid && vm.status.observedGeneration === vm.generation;
   const seen = isLeaving(vm) ? vm : withStartSeen(vm, status);
   const base = isNewRun && vm.formerGraceSeconds !== undefined ? withoutFormerGrace(seen) : seen;
-  return withoutUsedLookup({ ...base, status, ...kept });
+  return withoutColdBuild(withoutUsedLookup({ ...base, status, ...kept }));
 }
 
 /** A VM that gets a new directory, as in a failover or a rename, loses a runner that n3x did not build. */
@@ -198,7 +199,7 @@ function settlePlaces(tx: Transaction, name: string): void {
  * size until it is started again with enough quota.
  */
 function heldToQuota(tx: Transaction, vm: Vm, next: Vm): Vm {
-  if (same(vm.status.evaluated, next.status.evaluated)) return next;
+  if (same(vm.status.evaluated, next.status.evaluated) && vm.revision?.isCold === next.revision?.isCold) return next;
   const { overQuota: before, ...free } = next;
   const found = growthExcesses(tx.state, vm, free);
   if (found.length === 0) return free;

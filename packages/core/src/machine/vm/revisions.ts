@@ -5,6 +5,7 @@ import { buildGeneration, type PastRevision, type Vm, type VmSpec, vmResources }
 import { hasOwnCode } from '../../model/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import type { Transaction } from '../state/transaction.ts';
+import { withNextBuild } from './cold-build.ts';
 import { PLACES_SINCE } from './data-places.ts';
 import { formerGrace } from './grace.ts';
 import { keyChangeTo } from './key-change.ts';
@@ -113,7 +114,7 @@ export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
   const runner = isRebuilt ? undefined : restores?.runner;
   const evaluated = isRebuilt ? undefined : restores?.evaluated;
   const built = restores?.built;
-  return {
+  const changed: Vm = {
     ...vm,
     // Earlier exits and halts say nothing about the new build.
     spec,
@@ -138,4 +139,5 @@ export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
     },
     revisions: remembered(vm.revisions ?? [], asPast(vm, failure)),
   };
+  return inForce(tx.state, 8) ? withNextBuild(before, changed) : changed;
 }

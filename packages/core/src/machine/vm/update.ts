@@ -8,9 +8,11 @@ import { neededImages, newUses } from '../../model/image-uses.ts';
 import { isArriving } from '../../model/live.ts';
 import { isLeaving, withoutMove } from '../../model/move.ts';
 import { wantedSpec, withFieldsOf } from '../../model/pending.ts';
+import { withRoom } from '../../model/reservation.ts';
 import { activeRunner } from '../../model/switching.ts';
 import {
   failoverWord,
+  heldResources,
   isFenced,
   type PastRevision,
   type Vm,
@@ -66,10 +68,11 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | und
   const host = state.host(after.assignment?.hostId);
   if (host === undefined) return undefined;
   const loads = withoutVms(state.indexes, host.id, hostZone(host), [before]);
-  const had = vmResources(before);
+  const reserves = after.spec.reserve === true && before.spec.reserve === undefined;
+  const had = reserves ? heldResources(before) : vmResources(before);
   const needs = vmResources(after);
   const newRules = !same(before.spec.placement, after.spec.placement) || !same(before.spec.labels, after.spec.labels);
-  const against = misfits(after, host, loads).filter(({ rule }) => {
+  const against = misfits(reserves ? withRoom(after) : after, host, loads).filter(({ rule }) => {
     if (ARRIVAL_RULES.has(rule) || (rule === 'restarting' && inForce(state, 7))) return false;
     if (rule === 'vcpu') return needs.vcpu > had.vcpu;
     if (rule === 'memory') return needs.memoryMib > had.memoryMib;

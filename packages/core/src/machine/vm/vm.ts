@@ -7,6 +7,7 @@ import { emulationProblem } from '../../model/emulation.ts';
 import { NEWEST_HARDWARE } from '../../model/hardware-revision.ts';
 import { specImages } from '../../model/image-uses.ts';
 import { machineIdOf } from '../../model/machine-id.ts';
+import { isAtRest, keepsRoom } from '../../model/reservation.ts';
 import { forwardProblem, maxLossProblem } from '../../model/spec-rules.ts';
 import { isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
 import { projectOf } from '../../model/vm-name.ts';
@@ -20,6 +21,7 @@ import { type AddressDraft, draftAddresses, takeAddresses } from '../network/add
 import { releaseAddresses } from '../network/address-release.ts';
 import { bridgedRefusal } from '../network/bridged.ts';
 import { clusterPortRefusal, holderOf } from '../network/cluster-ports.ts';
+import { startRefusal } from '../placement/start-room.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { quotaRefusal } from '../project/quota.ts';
@@ -189,6 +191,9 @@ export function draftVm(
     ...(addresses.length === 0 ? {} : { addresses: [...addresses] }),
     ...(inForce(state, 3) ? { machineId: machineIdOf(command.uid) } : {}),
   };
+  // A restore looks for a host that can run the VM.
+  const holdsNothing =
+    power === 'stopped' && !command.isRestored && cluster.settings.reserveStopped === false && !spec.reserve;
   const vm: Vm = {
     // In the order of the stored form, which saves a copy.
     allocation,
@@ -204,6 +209,7 @@ export function draftVm(
     name,
     power,
     restarts: 0,
+    ...(holdsNothing && { room: 'released' as const }),
     spec,
     status: {
       message: power === 'running' ? 'waits for a host' : '',
@@ -254,8 +260,20 @@ export function applyVmSetPower(tx: Transaction, command: VmCommand<'vmSetPower'
   const found = target(tx, command);
   if ('refusal' in found) return found.refusal;
   const { vm } = found;
-  const mayKill = command.power === 'stopped' && vm.assignment !== null && vm.releasing !== true;
-  return command.force === true && mayKill ? forceStop(tx, vm) : setPower(tx, vm, command.power);
+  if (command.power === 'running') return (isAtRest(vm) && startRefusal(tx.state, vm)) || setPower(tx, vm, 'running');
+  const mayKill = vm.assignment !== null && vm.releasing !== true;
+  return command.force === true && mayKill ? forceStop(tx, vm) : setPower(tx, vm, 'stopped');
+}
+
+/** `vmSetPower` as a step of a collection. A VM without room waits, like a new one: a later step may stop another VM. */
+export function applyDeclaredPower(tx: Transaction, command: VmCommand<'vmSetPower'>): Verdict {
+  const found = command.power === 'running' ? target(tx, command) : undefined;
+  return found !== undefined && 'vm' in found ? setPower(tx, found.vm, 'running') : applyVmSetPower(tx, command);
+}
+
+/** A VM that is going to be stopped only for some work, so that no other VM takes its room meanwhile. */
+export function keepingRoom(state: ClusterState, vm: Vm): Vm {
+  return vm.assignment === null || vm.room !== undefined || keepsRoom(state.cluster, vm) ? vm : { ...vm, room: 'kept' };
 }
 
 /** Starts a VM, or stops it until a user starts it again. */
@@ -298,8 +316,8 @@ export function applyVmRestart(tx: Transaction, command: VmCommand<'vmRestart'>)
       power: vm.power,
     });
   }
-  const differs = volumesDifferRefusal(vm, 'restarted');
-  if (differs !== undefined) return differs;
+  const refusal = volumesDifferRefusal(vm, 'restarted') ?? startRefusal(tx.state, vm);
+  if (refusal !== undefined) return refusal;
   if (command.force === true) return forceRestart(tx, vm);
   tx.put({ ...vm, restarts: vm.restarts + 1 });
   tx.event(aboutVm(vm.name), 'RestartRequested', 'to be restarted');

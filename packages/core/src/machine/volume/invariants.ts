@@ -4,7 +4,8 @@ import type { Host } from '../../model/host.ts';
 import { moveTargetId } from '../../model/move.ts';
 import { poolCapacity } from '../../model/pool.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { madeAt, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import { madeAt, type StoredVolume, usedMib, type VmVolume } from '../../model/volume.ts';
+import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { volumeOf } from './volume-of.ts';
 import { volumeSpecs } from './volumes.ts';
@@ -45,13 +46,23 @@ export function checkVmVolumes(vm: Vm, index: number, found: string[]): void {
   }
 }
 
+/** The hosts on which an image of a volume counts by its data. */
+function unfillableOn(state: ClusterState, volume: VmVolume | StoredVolume): number[] {
+  if (!inForce(state, 8) || !volume.created) return [];
+  const isReplaced = ('replaced' in volume || 'recreatedAs' in volume) && volume.mirror === undefined;
+  return [volume.former, isReplaced ? volume.place : undefined].flatMap((place) => place?.hostId ?? []);
+}
+
 /** MiB used in each pool of a host, counted volume by volume. */
 function taken(state: ClusterState, hostId: number): Map<string, number> {
   const pools = new Map<string, number>();
-  const count = ({ place, former, pool, sizeMib }: VmVolume | StoredVolume, coming = false): void => {
+  const count = (volume: VmVolume | StoredVolume, coming = false): void => {
+    const { place, former, pool, sizeMib } = volume;
     for (const at of [place?.hostId, former?.hostId, coming ? hostId : undefined]) {
       if (at === hostId) pools.set(pool, (pools.get(pool) ?? 0) + sizeMib);
     }
+    for (const at of unfillableOn(state, volume))
+      if (at === hostId) pools.set(pool, (pools.get(pool) ?? 0) - sizeMib + usedMib(volume));
   };
   for (const vm of state.vms()) {
     const comes = moveTargetId(vm) === hostId;
@@ -88,11 +99,11 @@ export function checkVolumes(state: ClusterState, found: string[]): void {
     owners.set(uid, owner);
   };
   const stored = new Map<string, number>();
-  const note = (
-    { created, place, former, mirror, pool, sizeMib, poolMove }: VmVolume | StoredVolume,
-    others: (number | undefined)[],
-  ): void => {
+  const note = (volume: VmVolume | StoredVolume, others: (number | undefined)[]): void => {
+    const { created, place, former, mirror, pool, sizeMib, poolMove } = volume;
     if (!created || place === undefined) return;
+    for (const key of unfillableOn(state, volume).map((hostId) => `${hostId}/${pool}`))
+      stored.set(key, (stored.get(key) ?? 0) - sizeMib + usedMib(volume));
     const target = poolMove && `${place.hostId}/${poolMove.pool}`;
     if (target !== undefined) stored.set(target, (stored.get(target) ?? 0) + sizeMib);
     const coming = others.filter((hostId) => hostId !== place.hostId);

@@ -11,7 +11,7 @@ import { no, type Verdict } from '../verdict.ts';
 const MAY_WRITE: ReadonlySet<VmPhase> = new Set<VmPhase>(['starting', 'running', 'unhealthy', 'stopping']);
 
 /** Whether the last report says that the VM is stopped, and comes from after the last request to start or stop it. */
-function hasConfirmedStop(vm: Vm): boolean {
+export function hasConfirmedStop(vm: Vm): boolean {
   const { status } = vm;
   return status.phase === 'stopped' && status.observedGeneration >= wishGeneration(vm);
 }

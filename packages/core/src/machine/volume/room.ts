@@ -1,11 +1,15 @@
 /** Whether the pools of a host have room for more volumes, and how much of it snapshots must leave to the volumes. */
+
 import type { Host } from '../../model/host.ts';
 import { copiesSnapshots, poolCapacity, poolFailure, poolNames } from '../../model/pool.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { vmVolumes } from '../../model/vm.ts';
-import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import { lineOf, type StoredVolume, usedMib, type VmVolume } from '../../model/volume.ts';
+import { inForce } from '../in-force.ts';
 import type { Loads } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
+import { isSuperseded } from '../state/unused-data.ts';
+import { unusedText } from './unused-text.ts';
 
 const MIB = 1_048_576;
 
@@ -32,11 +36,6 @@ export function freeMib({ indexes }: ClusterState, host: Host, pool: string): nu
   return capacity === undefined ? undefined : capacity - assignedMib(indexes, host, pool);
 }
 
-/** MiB of data in a volume, as last reported. Without a report, it counts as full. */
-export function usedMib({ usedBytes, sizeMib }: Pick<VmVolume, 'usedBytes' | 'sizeMib'>): number {
-  return usedBytes === undefined ? sizeMib : Math.min(sizeMib, Math.ceil(usedBytes / MIB));
-}
-
 /** MiB of a pool that are assigned to some volumes without a VM, and empty. No guest can fill them. */
 export function idleMib(
   state: ClusterState,
@@ -50,6 +49,11 @@ export function idleMib(
     if (isHere && counts(volume)) mib += volume.sizeMib - usedMib(volume);
   }
   return mib;
+}
+
+/** Whether the empty part of a volume is unassigned. */
+export function countsByData(state: ClusterState, volume: VmVolume | StoredVolume): boolean {
+  return isSuperseded(volume) && inForce(state, 8);
 }
 
 /** The failure of a pool that these volumes need, as text to follow the host's name; undefined when all work. */
@@ -75,7 +79,8 @@ export function shortage(
     const needed = volumes.reduce((sum, one) => sum + (one.pool === pool ? one.sizeMib : 0), 0);
     if (needed <= free) continue;
     const capacity = formatSizeMib(poolCapacity(host, pool) ?? 0);
-    return `has ${formatSizeMib(Math.max(0, free))} free of ${capacity} in its pool ${pool}, and ${formatSizeMib(needed)} are needed`;
+    const unused = unusedText(state.indexes.unused.in(host.id, pool));
+    return `has ${formatSizeMib(Math.max(0, free))} free of ${capacity} in its pool ${pool}${unused}, and ${formatSizeMib(needed)} are needed`;
   }
   return undefined;
 }

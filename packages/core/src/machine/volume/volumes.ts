@@ -23,6 +23,7 @@ import {
   type DeclaredVolume,
   renamed,
   type StoredVolume,
+  usedMib,
   type VmVolume,
   volumeUid,
   withoutPoolMove,
@@ -35,7 +36,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { no, notFound, type Verdict } from '../verdict.ts';
 import { withHomeOn } from '../vm/data-places.ts';
 import { foundInUseProblem } from './differing.ts';
-import { freeMib, idleMib, moreRoomText, usedMib } from './room.ts';
+import { countsByData, freeMib, idleMib, moreRoomText } from './room.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
 export function volumeSpecs(spec: VmSpec): readonly Volume[] {
@@ -94,13 +95,14 @@ export function ownVolume(stored: StoredVolume, asked: Pick<Volume, 'name' | 'ke
   return { ...renamed(volume, asked.name), ...(asked.keep === false ? {} : { keep: true }) };
 }
 
-/** Why no guest may fill a volume without a VM: a restore has given the empty part of such volumes to another one. */
+/** Why no guest may fill a volume without a VM: the empty part of such volumes is assigned to others. */
 function lentProblem(state: ClusterState, volume: VmVolume | StoredVolume): string | undefined {
   const host = state.host(volume.place?.hostId);
   const free = host && freeMib(state, host, volume.pool);
-  if (host === undefined || free === undefined || free >= 0 || !inForce(state, 6)) return undefined;
-  const spare = free + idleMib(state, host, volume.pool);
   const empty = volume.sizeMib - usedMib(volume);
+  if (host === undefined || free === undefined || !inForce(state, 6)) return undefined;
+  if (free >= (countsByData(state, volume) ? empty : 0)) return undefined;
+  const spare = free + idleMib(state, host, volume.pool, (one) => !countsByData(state, one));
   // Below 0, the pool is too small for other reasons, and this volume changes nothing about that.
   if (spare < 0 || empty <= spare) return undefined;
   const lack = `a guest could write ${formatSizeMib(empty)} more to it, and the pool ${volume.pool} of ${host.name} has ${formatSizeMib(spare)} left`;

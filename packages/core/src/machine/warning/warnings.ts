@@ -40,6 +40,7 @@ import { certificateExpiries, keyExpiries } from './expiries.ts';
 import { followUpProblems } from './follow-ups.ts';
 import { followProblems } from './follows.ts';
 import { harmfulEvents, lostWrites } from './losses.ts';
+import { poolSpaceProblems } from './pool-space.ts';
 
 const PHASE_CODES: { readonly [Phase in VmPhase]?: WarningCode } = {
   pending: 'VmPending',
@@ -147,9 +148,7 @@ function* hostWarnings(host: Host): Generator<Warning> {
       shape.step === 'failed' ? (['unshaped', 'ShapingFailed'] as const) : (['shape', 'HostShaped'] as const);
     yield { ...warning(host, topic, code, hostShapeText(host.name, shape)), sinceMs: shape.sinceMs };
   }
-  for (const { name, failure, isFull, health: { degraded, keptSpace } = {} } of facts?.pools ?? []) {
-    const full = `its pool ${name} has less free space than its reserve: delete snapshots, or move VMs away`;
-    if (isFull) yield warning(host, `room/${name}`, 'PoolFull', full);
+  for (const { name, failure, health: { degraded, keptSpace } = {} } of facts?.pools ?? []) {
     if (degraded) yield warning(host, `degraded/${name}`, 'PoolDegraded', `its pool ${name} works, but ${degraded}`);
     if (keptSpace) yield warning(host, `kept/${name}`, 'PoolSpaceKept', `in its pool ${name}, ${keptSpace}`);
     if (failure === undefined) continue;
@@ -276,6 +275,8 @@ export function* clusterWarnings(state: ClusterState): Generator<Warning> {
   for (const host of state.hosts()) {
     yield* hostWarnings(host);
     yield* diskWarnings(host);
+    for (const { topic, code, message } of poolSpaceProblems(state, host))
+      yield warning(host, topic, code, `its ${message}`);
     const why = whyUnbootable(state, host);
     if (why !== undefined)
       yield warning(host, 'netboot', 'NetbootFailing', `it would not come back from a reboot: ${why}`);

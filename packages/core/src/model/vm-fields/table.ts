@@ -141,6 +141,7 @@ const SPEC: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
   stopTimeoutSeconds: { ...POLICY, test: () => 1 },
   switch: POLICY,
   priority: { ...POLICY, privileged: ofPriority },
+  reserve: POLICY,
   disposable: POLICY,
   sharedStorage: { ...POLICY, test: 'kept' },
   failover: { ...POLICY, test: () => 'stay' },

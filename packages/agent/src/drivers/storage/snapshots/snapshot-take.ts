@@ -29,15 +29,22 @@ const MIB = 1_048_576;
 
 /**
  * Rejects with `DiskFull` unless a pool can spare `bytes`. It keeps its reserve, and what its volumes have not written
- * yet. An overcommitted pool has not promised that.
+ * yet. A pool that its configuration or a restore has overcommitted has not promised that.
  */
-async function checkCopyRoom({ volumes: store, snapshots }: TakeContext, pool: string, bytes: number): Promise<void> {
+async function checkCopyRoom(
+  { volumes: store, snapshots }: TakeContext,
+  taken: Take['volumes'],
+  pool: string,
+  bytes: number,
+): Promise<void> {
+  const { unfillableMib = 0 } = taken.find((one) => one.pool === pool) ?? {};
   const { reserveMib = 0, overcommit = 1 } = store.pools.find(({ name }) => name === pool) ?? {};
   const volumes = overcommit > 1 ? [] : (await store.list(() => undefined)).volumes.filter((one) => one.pool === pool);
-  const promisedMib = Math.ceil(
-    volumes.reduce((sum, { sizeMib = 0, usedBytes }) => sum + Math.max(0, sizeMib - usedBytes / MIB), 0),
-  );
+  const emptyMib = volumes.reduce((sum, { sizeMib = 0, usedBytes }) => sum + Math.max(0, sizeMib - usedBytes / MIB), 0);
   const freeMib = Math.floor((await store.freeBytes({ pool })) / MIB);
+  const assignedMib = volumes.reduce((sum, { sizeMib = 0 }) => sum + sizeMib, 0) - unfillableMib;
+  const isOvercommitted = assignedMib > (await store.driver(pool).room()).sizeBytes / MIB - reserveMib;
+  const promisedMib = isOvercommitted ? 0 : Math.max(0, Math.ceil(emptyMib - unfillableMib));
   const neededMib = Math.ceil(bytes / MIB);
   if (freeMib - neededMib >= reserveMib + promisedMib) return;
   const wayOut = freeMib - neededMib < reserveMib ? '' : ", or raise the pool's `overcommit`";
@@ -219,7 +226,7 @@ async function byQemu(
     await shares.release();
     return moment;
   };
-  const checkRoom = (pool: string, bytes: number) => checkCopyRoom(context, pool, bytes);
+  const checkRoom = (pool: string, bytes: number) => checkCopyRoom(context, action.volumes, pool, bytes);
   const moment =
     images.length === 0 && frozen.length + drives.length > 0
       ? await copies.after(guest, finish)
@@ -241,7 +248,7 @@ async function holdMirrors(
     const device = held.use(await context.mirrors.hold(volume.pool, mirror));
     // The volumes of a machine are copied while the guest waits, and take next to no room.
     const checkRoom = async (bytes: number) => {
-      if (!isOfMachine(volume)) await checkCopyRoom(context, volume.pool, bytes);
+      if (!isOfMachine(volume)) await checkCopyRoom(context, volumes, volume.pool, bytes);
     };
     const source = new MirrorSource({ ...volume, mirror }, context.volumes.pool(volume.pool), device, {
       signal,

@@ -1,4 +1,5 @@
 /** Finds the pools whose guests are about to run out of room. */
+import { lowSpace } from '@n3x/core/model/pool';
 import type { FoundVolumes } from '@n3x/core/ports/volumes';
 import type { VolumeStore } from './volume-store.ts';
 
@@ -6,23 +7,34 @@ const MIB = 1_048_576;
 /** Fewest ms between two measurements. Block pools run a program for each. */
 const MEASURE_MS = 4_000;
 
+type Short = Pick<FoundVolumes, 'full' | 'low'>;
+
 /** The full pools of one host. */
 export class FullPools {
-  #names: string[] = [];
+  #short: Short = {};
   #measuredMs = Number.NEGATIVE_INFINITY;
 
-  /** The names of the pools with volumes that have less than their reserve left. Never rejects. */
-  async among({ volumes }: FoundVolumes, store: VolumeStore): Promise<string[]> {
+  /** The pools with volumes that are short of space, or have less than their reserve left. Never rejects. */
+  async among({ volumes }: FoundVolumes, store: VolumeStore): Promise<Short> {
     const used = store.pools.filter(({ name }) => volumes.some(({ pool }) => pool === name));
-    if (used.length === 0) return [];
-    if (performance.now() - this.#measuredMs < MEASURE_MS) return this.#names;
+    if (used.length === 0) return {};
+    if (performance.now() - this.#measuredMs < MEASURE_MS) return this.#short;
     this.#measuredMs = performance.now();
-    const found = used.map(async ({ name, reserveMib = 0 }) => {
+    const measured = used.map(async ({ name, reserveMib = 0 }) => {
       // The survey reports a pool that does not answer.
       const room = await store.reads.run(name, () => store.driver(name).room()).catch(() => undefined);
-      return room !== undefined && room.freeBytes < Math.max(1, reserveMib) * MIB ? [name] : [];
+      if (room === undefined) return [];
+      const growthMib = volumes
+        .filter(({ pool }) => pool === name)
+        .reduce((sum, { sizeMib = 0, usedBytes }) => sum + Math.max(0, sizeMib - usedBytes / MIB), 0);
+      const now = { sizeMib: Math.floor(room.sizeBytes / MIB), freeMib: Math.floor(room.freeBytes / MIB) };
+      const space = lowSpace(now, reserveMib, growthMib, this.#short.low?.find(({ pool }) => pool === name)?.space);
+      return { pool: name, space, isFull: now.freeMib < Math.max(1, reserveMib) };
     });
-    this.#names = (await Promise.all(found)).flat();
-    return this.#names;
+    const found = (await Promise.all(measured)).flat();
+    const full = found.flatMap(({ pool, isFull }) => (isFull ? pool : []));
+    const low = found.flatMap(({ pool, space }) => (space === undefined ? [] : { pool, space }));
+    this.#short = { ...(full.length > 0 && { full }), ...(low.length > 0 && { low }) };
+    return this.#short;
   }
 }

@@ -2,6 +2,7 @@
 
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
+import { poolSpaceProblems } from '@n3x/core/machine/warning/pool-space';
 import type { PoolFacts } from '@n3x/core/model/pool';
 import { sizeText } from '@n3x/core/model/quantity';
 import {
@@ -92,7 +93,15 @@ function reportedPools({ subject: { running } }: Survey): readonly PoolFacts[] {
   return running?.state?.host(running.local.hostId)?.facts?.pools ?? [];
 }
 
-const poolsWork: Check = (survey) =>
+function poolsShort({ subject: { running } }: Survey): CheckResult[] {
+  const host = running?.state?.host(running.local.hostId ?? 0);
+  if (running?.state === undefined || host === undefined) return [];
+  return [...poolSpaceProblems(running.state, host)].map(({ message }) => warn(message, 'n3xctl volume pool list'));
+}
+
+const poolsWork: Check = (survey) => [...poolStates(survey), ...poolsShort(survey)];
+
+const poolStates = (survey: Survey): CheckResult[] =>
   reportedPools(survey).flatMap(({ name, failure, health: { degraded, keptSpace } = {} }) => {
     const path = survey.subject.config.pools.find((pool) => pool.name === name)?.path ?? '';
     const look = `findmnt --target ${word(path)}; journalctl -k -n 30`;

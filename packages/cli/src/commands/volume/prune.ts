@@ -1,0 +1,77 @@
+/** `volume prune [VM]`: deletes replaced volumes. */
+
+import type { VolumeView } from '@n3x/core/api/volume-routes';
+import { agree } from '../../invocation/consent.ts';
+import type { Context } from '../../invocation/context.ts';
+import { reportOf } from '../../output/error-report.ts';
+import { ExitWith } from '../../output/exit-codes.ts';
+import { replacedText } from '../../output/replica-text.ts';
+import { usedText } from '../../output/volume-text.ts';
+import { concernsOneVm } from '../../verbs/several.ts';
+import { projectOfVolume } from '../../verbs/volume-reference.ts';
+import { waitUntilGone } from '../../wait/gone-wait.ts';
+import type { ConsentFlags } from './verbs.ts';
+
+interface Flags extends ConsentFlags {
+  readonly host?: string;
+  readonly dryRun?: true;
+  readonly wait?: boolean;
+}
+
+function line(volume: VolumeView): string {
+  const { uid, name, formerVm, host, replaced, snapshots } = volume;
+  const what = replaced === undefined ? `the former ${name} of ${formerVm}` : replacedText(replaced, Date.now());
+  const also = snapshots === undefined ? '' : `, with its snapshots (${snapshots})`;
+  return `${uid} on ${host ?? 'no host'}, ${usedText(volume)} of data: ${what}${also}\n`;
+}
+
+async function findReplaced(context: Context, vm: string | undefined, { host }: Flags): Promise<VolumeView[]> {
+  const query = { consistency: 'linearizable' } as const;
+  const { items } = await context.call('listVolumes', { query });
+  const project = vm === undefined ? context.chosenProject : undefined;
+  // A typo must not look like a cluster without such volumes.
+  if (vm !== undefined && !items.some((one) => (one.vm ?? one.formerVm) === vm))
+    await context.call('getVm', { params: { name: vm }, query });
+  if (host !== undefined && !items.some((one) => one.host === host))
+    await context.call('getHost', { params: { name: host }, query });
+  return items.filter(
+    (one) =>
+      (one.replaced ?? one.recreatedAs) !== undefined &&
+      one.state !== 'deleting' &&
+      (vm ?? one.formerVm) === one.formerVm &&
+      (host ?? one.host) === one.host &&
+      (project ?? projectOfVolume(one)) === projectOfVolume(one),
+  );
+}
+
+/** A volume that cannot be deleted, such as one of a protected VM, does not keep the others. */
+export async function prune(context: Context, [vm]: readonly string[], flags: Flags): Promise<void> {
+  context.refuseStale();
+  const volumes = await findReplaced(context, vm, flags);
+  const list = volumes.map(line).join('');
+  if (flags.dryRun || volumes.length === 0) {
+    const names = volumes.map(({ uid }) => uid);
+    const value = flags.dryRun ? { wouldDelete: names } : { deleted: names };
+    return await context.show(value, { names, text: () => list || 'no replaced volumes\n' });
+  }
+  await agree(context, `${list}These volumes are the only copies of that data.`, 'prune', flags.yes === true);
+  const deleted: string[] = [];
+  let exitCode = 0;
+  const protectedVms = new Set<string | null>();
+  for (const { uid, formerVm } of volumes) {
+    if (protectedVms.has(formerVm)) continue;
+    try {
+      await context.call('deleteVolume', { params: { ref: uid } });
+      deleted.push(uid);
+    } catch (error) {
+      if (!concernsOneVm(error)) throw error;
+      if (error.details?.['protected'] === true) protectedVms.add(formerVm);
+      context.note(`volume ${uid}: not deleted: ${error.message}`);
+      exitCode = Math.max(exitCode, reportOf(error).exitCode);
+    }
+  }
+  if (flags.wait) for (const uid of deleted) await waitUntilGone(context, 'volume', uid);
+  const text = () => deleted.map((uid) => `volume ${uid}: ${flags.wait ? 'deleted' : 'delete requested'}\n`).join('');
+  await context.show({ deleted }, { names: deleted, text });
+  if (exitCode !== 0) throw new ExitWith(exitCode);
+}

@@ -1,0 +1,12 @@
+/** Keeps a VM from starting until the cluster has given it its vCPUs and memory back. */
+import { roomWaitText } from '../../machine/placement/start-room.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
+import { NO_ROOM } from '../../model/reservation.ts';
+import type { Vm } from '../../model/vm.ts';
+import type { VolumeHold } from '../volumes/start-hold.ts';
+
+/** Why a VM that should run must not start yet. */
+export function roomHold(state: ClusterState, vm: Vm, hostId: number): VolumeHold | undefined {
+  const host = vm.room === 'released' && vm.power === 'running' ? state.host(hostId) : undefined;
+  return host && { phase: 'building', reason: NO_ROOM, message: roomWaitText(state, vm, host) };
+}

@@ -1,0 +1,117 @@
+/** The start of a VM that has released its vCPUs and memory: where it finds them, or what is in the way. */
+import { ERROR_CODES } from '../../base/errors.ts';
+import { firstFew } from '../../base/first-few.ts';
+import { strategyOf } from '../../model/cluster.ts';
+import { type Host, hostZone } from '../../model/host.ts';
+import { isLeaving, moveTargetId } from '../../model/move.ts';
+import { formatSizeMib } from '../../model/quantity.ts';
+import { isUnsized, keepsRoom, withRoom } from '../../model/reservation.ts';
+import { heldResources, type Vm, vmPriority, vmResources, vmVolumes } from '../../model/vm.ts';
+import { isDisposable, mayLoseData, placesOf } from '../../model/vm-data.ts';
+import { projectOf } from '../../model/vm-name.ts';
+import { loadsWithout, staysPut } from '../move/moving.ts';
+import { findProject } from '../project/find.ts';
+import { withoutVms } from '../state/occupancy.ts';
+import type { ClusterState } from '../state/state.ts';
+import { no, type Verdict } from '../verdict.ts';
+import { type Misfit, misfits } from './fit.ts';
+import { explainMisfit } from './fit-text.ts';
+
+/** Maximum number of VMs that a message names. */
+const NAMED = 3;
+
+/** Whether a VM is about to give its room back. */
+function isReleasing(state: ClusterState, vm: Vm): boolean {
+  return vm.deleting || isLeaving(vm) || (vm.power === 'stopped' && !keepsRoom(state.cluster, vm));
+}
+
+/** The vCPUs and memory that a host lacks for a released VM, if the VMs that `goes` selects had left. */
+function lackOn(state: ClusterState, vm: Vm, host: Host, goes: (other: Vm) => boolean): Misfit[] {
+  const loads = withoutVms(state.indexes, host.id, hostZone(host), [...state.vmsOnHost(host.id)].filter(goes));
+  return misfits(withRoom(vm), host, loads).filter(({ rule }) => rule === 'vcpu' || rule === 'memory');
+}
+
+/** Whether the scheduler may choose its host again. A start costs no data, not even that of a disposable VM. */
+function mayLeave(state: ClusterState, vm: Vm, host: Host): boolean {
+  if (!host.reachable || vm.deleting || vm.moving !== undefined || staysPut(state, vm, 'drain') !== undefined)
+    return false;
+  if (mayLoseData(vm) && vmVolumes(vm).length + placesOf(vm).length > 0) return false;
+  return strategyOf(state.cluster, findProject(state, projectOf(vm.name)), vm.spec.placement) !== 'manual';
+}
+
+/** Whether another host can run it without a copy of its data. */
+function isMobile(vm: Vm): boolean {
+  return vm.spec.placement.host === undefined && vmVolumes(vm).every(({ created, mirror }) => !created || mirror);
+}
+
+/** Whether a host has room for it, at the latest after a preemption. */
+function canMakeRoom(state: ClusterState, vm: Vm, host: Host): boolean {
+  const goes = (other: Vm): boolean =>
+    other.uid === vm.uid || isReleasing(state, other) || (vmPriority(other) < vmPriority(vm) && isDisposable(other));
+  const loads = withoutVms(state.indexes, host.id, hostZone(host), [...state.vmsOnHost(host.id)].filter(goes));
+  const isOwn = host.id === vm.assignment?.hostId;
+  return (
+    misfits({ ...withRoom(vm), assignment: null }, host, isOwn ? loads : loadsWithout(state, vm, loads)).length === 0
+  );
+}
+
+/** Whether a VM that lacks room on its host should leave that to the scheduler, which can use other hosts and preempt. */
+export function startsElsewhere(state: ClusterState, vm: Vm): boolean {
+  const host = state.host(vm.assignment?.hostId ?? 0);
+  if (host === undefined || !mayLeave(state, vm, host)) return false;
+  if (lackOn(state, vm, host, (other) => isReleasing(state, other)).length === 0) return false;
+  return isMobile(vm) || canMakeRoom(state, vm, host);
+}
+
+/** The ways to get room. Only VMs of its own project are named. */
+function waysText(state: ClusterState, vm: Vm, host: Host, lack: readonly Misfit[]): string {
+  const { name, spec, memberOf } = vm;
+  const resource = lack.some(({ rule }) => rule === 'memory') ? 'memoryMib' : 'vcpu';
+  const amount = (one: Vm): number => heldResources(one)[resource];
+  const holders = [...state.vmsOnHost(host.id)]
+    .filter((one) => one.power === 'running' && amount(one) > 0 && projectOf(one.name) === projectOf(name))
+    .sort((a, b) => amount(b) - amount(a) || (a.name < b.name ? -1 : 1))
+    .map((one) => `${one.name} has ${resource === 'vcpu' ? amount(one) : formatSizeMib(amount(one))}`);
+  const isTooSmall = lack.some((one) => 'stopped' in one && one.needed > one.capacity);
+  const free = loadsWithout(state, vm);
+  const other =
+    staysPut(state, vm, 'migrate') === undefined
+      ? [...state.hosts()].find((one) => one.id !== host.id && misfits(withRoom(vm), one, free).length === 0)
+      : undefined;
+  const flag = resource === 'vcpu' ? '--vcpu N' : '--memory SIZE';
+  const ways = [
+    !isTooSmall && `stop or move other VMs${holders.length === 0 ? '' : ` (${firstFew(holders, NAMED)})`}`,
+    spec.source.kind === 'inline'
+      ? `shrink it with \`n3xctl vm update ${memberOf?.set ?? name} ${flag}\``
+      : 'shrink it in its flake',
+    other !== undefined && `move it with \`n3xctl vm migrate ${name} --to ${other.name}\``,
+  ];
+  return ways.filter(Boolean).join(', or ');
+}
+
+function lackText(state: ClusterState, vm: Vm, host: Host, lack: readonly Misfit[]): string {
+  const { vcpu, memoryMib } = vmResources(vm);
+  const needs = lack.map(({ rule }) => (rule === 'vcpu' ? `${vcpu} vcpu` : `${formatSizeMib(memoryMib)} of memory`));
+  const has = lack.map(explainMisfit).join(' and ');
+  return `needs ${needs.join(' and ')}, and ${host.name} ${has}. To make room, ${waysText(state, vm, host, lack)}`;
+}
+
+/** What a released VM waits for on its host, as text to follow its name. */
+export function roomWaitText(state: ClusterState, vm: Vm, host: Host): string {
+  const lack = lackOn(state, vm, host, (other) => isReleasing(state, other));
+  return lack.length === 0 ? `waits until other VMs have made room on ${host.name}` : lackText(state, vm, host, lack);
+}
+
+/** Why a start would find no room; undefined if it does, or will when other VMs have shut down. */
+export function startRefusal(state: ClusterState, vm: Vm): Verdict | undefined {
+  const host = state.host(moveTargetId(vm) ?? vm.assignment?.hostId ?? 0);
+  if (vm.room !== 'released' || vm.deleting || host === undefined || isUnsized(vm)) return undefined;
+  const lack = lackOn(state, vm, host, (other) => isReleasing(state, other));
+  if (lack.length === 0) return undefined;
+  if (startsElsewhere(state, vm) && [...state.hosts()].some((one) => canMakeRoom(state, vm, one))) return undefined;
+  return no(ERROR_CODES.refused, `VM ${vm.name} cannot start: it ${lackText(state, vm, host, lack)}`, {
+    name: vm.name,
+    host: host.name,
+    rules: lack.map(({ rule }) => rule),
+  });
+}

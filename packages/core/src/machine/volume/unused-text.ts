@@ -1,0 +1,25 @@
+/** Names the data in a pool that no VM uses, for refusals and warnings about its space. */
+import { firstFew } from '../../base/first-few.ts';
+import { roughSizeMib } from '../../model/quantity.ts';
+import type { UnusedImage } from '../state/unused-data.ts';
+
+/** Maximum number of volumes that are named. */
+const NAMED = 4;
+
+function takes(images: readonly UnusedImage[], type: UnusedImage['type']): string | undefined {
+  const some = images.filter((image) => image.type === type);
+  const mib = some.reduce((sum, { dataMib }) => sum + dataMib, 0);
+  const uids = some.map(({ uid }) => uid);
+  return some.length === 0 ? undefined : `${roughSizeMib(mib)} (${firstFew(uids, NAMED)})`;
+}
+
+/** Text to follow the pool's name. Empty if there is no such data. */
+export function unusedText(images: readonly UnusedImage[]): string {
+  const replaced = takes(images, 'replaced');
+  const old = takes(images, 'oldCopy');
+  const parts = [
+    replaced && `replaced volumes take ${replaced} until \`n3xctl volume prune\``,
+    old && `old copies of moved volumes take ${old} until their VMs have run`,
+  ].filter(Boolean);
+  return parts.length === 0 ? '' : `, where ${parts.join(', and ')}`;
+}

@@ -1,0 +1,28 @@
+/** Pools that are running out of space. */
+import type { Host } from '../../model/host.ts';
+import { roughSizeMib } from '../../model/quantity.ts';
+import type { WarningCode } from '../../model/warning.ts';
+import type { ClusterState } from '../state/state.ts';
+import { unusedText } from '../volume/unused-text.ts';
+
+/** A pool that is short of space. `message` begins with `pool NAME`. */
+export interface PoolSpaceProblem {
+  readonly topic: string;
+  readonly code: WarningCode;
+  readonly message: string;
+}
+
+/** The problems of a host. They have separate topics, so that a channel also tells when a low pool has become full. */
+export function* poolSpaceProblems(state: ClusterState, { id, facts }: Host): Generator<PoolSpaceProblem> {
+  for (const { name, isFull, low } of facts?.pools ?? []) {
+    if (!isFull && low === undefined) continue;
+    const percent = low && Math.floor(100 - (100 * low.freeMib) / Math.max(1, low.sizeMib));
+    const figures =
+      low && `is ${percent} % full, with ${roughSizeMib(low.freeMib)} free of ${roughSizeMib(low.sizeMib)}`;
+    const what = [figures, isFull && 'has less free space than its reserve'].filter(Boolean).join(', and ');
+    const message = `pool ${name} ${what}${unusedText(state.indexes.unused.in(id, name))}: delete snapshots, or move VMs away`;
+    yield isFull
+      ? { topic: `room/${name}`, code: 'PoolFull', message }
+      : { topic: `low-room/${name}`, code: 'PoolLow', message };
+  }
+}

@@ -1,0 +1,77 @@
+/** The parts of a run with more VMs than fit: users who stop some, start others, and change their sizes. */
+
+import type { Random } from '@n3x/core/base/random';
+import type { Command } from '@n3x/core/machine/command';
+import type { ClusterState } from '@n3x/core/machine/state/state';
+import { vmSpecSchema } from '@n3x/core/model/vm';
+import { ReservationRules } from '../checkers/reservations.ts';
+import type { Trace } from '../trace/trace.ts';
+import { GROWS_LABEL } from '../world/guest-life.ts';
+import type { Tampering } from '../world/tampering.ts';
+import type { World } from '../world/world.ts';
+import { Asker, type Pick } from './asker.ts';
+import type { Parts } from './parts.ts';
+
+/** A host has 32 GiB. The vCPUs differ too, because only they give a simulated guest another runner. */
+const SIZES = [
+  { vcpu: 1, memoryMib: 8_192 },
+  { vcpu: 2, memoryMib: 14_336 },
+  { vcpu: 3, memoryMib: 20_480 },
+];
+const VMS_PER_HOST = 3;
+
+function create(name: string, pick: Pick, random: Random): Command {
+  const volumes = random.below(3) === 0 ? [] : [{ name: 'data', sizeMib: 64 }];
+  const priority = random.below(4) === 0 ? { priority: 10 } : {};
+  // With this label, builds report their size.
+  const labels = { [GROWS_LABEL]: '1' };
+  const spec = vmSpecSchema.parse({ source: { kind: 'inline', volumes }, labels, ...pick(SIZES), ...priority });
+  return { type: 'vmCreate', name, uid: `r${random.below(2 ** 30)}`, spec, power: 'running' };
+}
+
+function choose(state: ClusterState, pick: Pick, random: Random): Command[] {
+  const names = Array.from({ length: state.hostCount * VMS_PER_HOST }, (_, at) => `big-${at}`);
+  const free = names.find((name) => state.vm(name) === undefined);
+  const vm = state.vm(pick(names) ?? '');
+  const kind = random.below(40);
+  if (kind === 0 || state.cluster?.settings.reserveStopped === undefined)
+    return [{ type: 'clusterSet', settings: { reserveStopped: kind === 0 && random.below(3) === 0 } }];
+  if (vm === undefined || (free !== undefined && kind < 20)) return [create(free ?? '', pick, random)];
+  if (state.cluster.settings.reserveStopped && kind < 8)
+    return [{ type: 'clusterSet', settings: { reserveStopped: false } }];
+  const { name } = vm;
+  const { reserve, ...spec } = vm.spec;
+  const start = (one: string): Command => ({ type: 'vmSetPower', name: one, power: 'running' });
+  if (kind < 10) return [{ type: 'vmUpdate', name, spec: { ...vm.spec, ...pick(SIZES) }, rebuild: false }];
+  if (kind < 13) return [{ type: 'vmUpdate', name, spec: reserve ? spec : { ...spec, reserve: true }, rebuild: false }];
+  if (vm.power === 'stopped') {
+    // An update, like a file, starts a VM without asking for room first.
+    return kind < 20 ? [{ type: 'vmUpdate', name, spec: vm.spec, rebuild: false, power: 'running' }] : [start(name)];
+  }
+  if (kind < 17) return [{ type: 'vmRestart', name }];
+  const beside = [...state.vmsOnHost(vm.assignment?.hostId ?? 0)].filter(({ power }) => power === 'stopped');
+  const stop: Command = { type: 'vmSetPower', name, power: 'stopped' };
+  return kind < 28 ? [stop, ...beside.map((one) => start(one.name))] : [stop];
+}
+
+/** What a run needs to exercise and check reservations. */
+export function reservationParts(world: () => World, state: () => ClusterState | undefined, random: Random): Parts {
+  const rules = new ReservationRules(state);
+  let users: Asker<Command> | undefined;
+  return {
+    rules,
+    observer: rules,
+    around: (planted: Tampering) => planted,
+    whyNotSettled: (seen) => rules.whyNotSettled(seen),
+    start(trace: Trace): void {
+      users = new Asker(world(), random, trace, {
+        name: 'room',
+        pauseMs: 500,
+        choose: (seen, _through, pick) => choose(seen, pick, random),
+        text: (command) => `asks for ${command.type}${'name' in command ? ` of ${command.name}` : ''}`,
+      });
+      users.start();
+    },
+    finish: () => users?.finish(),
+  };
+}
