@@ -7,7 +7,6 @@ import { Cluster, type Host } from '../e2e/cluster.ts';
 import { must } from '../hosts/run-command.ts';
 import { benchMib } from './copy-pair.ts';
 import type { Figure } from './figure.ts';
-import { round } from './statistics.ts';
 
 const SLOW = { timeoutMs: 6 * 3_600_000 };
 const SAMPLE_MS = 100;
@@ -23,14 +22,12 @@ function residentMib(pid: number): number {
 /** Runs a command, and compares the peaks of n3xd's memory in the first and in the last quarter of its time. */
 async function watched(host: Host, what: string, line: string): Promise<Figure[]> {
   const samples: number[] = [];
-  const began = performance.now();
   const ended = ctl(host, line).then(() => true);
   do samples.push(residentMib(host.pid));
   while (!(await Promise.race([ended, sleep(SAMPLE_MS, false)])));
   const quarter = Math.ceil(samples.length / 4);
   const peak = (some: readonly number[]) => Math.round(some.reduce((one, other) => Math.max(one, other)));
   return [
-    { name: `${what}: time`, value: round((performance.now() - began) / 1000), unit: 's' },
     { name: `${what}: peak memory in the first quarter`, value: peak(samples.slice(0, quarter)), unit: 'MiB' },
     { name: `${what}: peak memory in the last quarter`, value: peak(samples.slice(-quarter)), unit: 'MiB' },
   ];
