@@ -183,7 +183,8 @@ await t.test('a switched guest migrates live and switches again, and a failover 
 });
 
 await t.test("with the host's store, nothing is sent, and every system since the boot has a root", async (t) => {
-  await update({ version: '8', store: 'host' });
+  const rebooted = await update({ version: '8', store: 'host' }, '--switch --wait --timeout 10m');
+  if (!t.equal(rebooted.code, 0, rebooted.stderr)) return t.comment(await ok('vm logs web --lines 400'));
   const { boot } = await guestNow(await settled());
   const runners: (string | undefined)[] = [];
   for (const version of ['9', '10', '11']) {
