@@ -9,8 +9,9 @@ import type { Item } from '../machine/collection/commands.ts';
 import { effectsOf } from '../machine/collection/effects.ts';
 import { declarables, findDeclarable, membersOf, referenceText } from '../machine/collection/members.ts';
 import { heldFrom, selects } from '../machine/follow/behind.ts';
-import { hasDrift } from '../machine/follow/guests.ts';
+import { hasDrift, isGuest as isGuestObject, leftBuild } from '../machine/follow/guests.ts';
 import { inForce } from '../machine/in-force.ts';
+import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { withKeptFields } from '../machine/vm/rollback.ts';
 import { needsBuild } from '../machine/vm/spec-changes.ts';
@@ -29,6 +30,7 @@ import {
 } from '../model/follow.ts';
 import { hostLabels, NIXOS } from '../model/host.ts';
 import { configurationsOf } from '../model/install.ts';
+import type { VmSpec } from '../model/vm.ts';
 import { specOf } from '../notes/vm-change.ts';
 import { buildsOf } from './commit-builds.ts';
 import { keptNotes, notesOf, renameNotes } from './commit-notes.ts';
@@ -101,7 +103,7 @@ function started({ strays }: Follow, declared: Declaration): Declaration {
 }
 
 /**
- * The guests to compare a commit with. One that a user has rolled back has the build that it has left, so a commit with that
+ * The guests to compare a commit with. One that was rolled back has the build that it has left, so a commit with that
  * same system declares that very build.
  */
 export function guestsBefore(state: ClusterState, follow: Follow): Declaration[] {
@@ -114,14 +116,17 @@ export function guestsBefore(state: ClusterState, follow: Follow): Declaration[]
   });
 }
 
-/** The declaration with the guest's present build, if it has the one that a user has rolled back from. */
+/** The declaration with the guest's present build, if it has the one that the guest has left by a rollback. */
 function keepingRollback(state: ClusterState, follow: Follow, declared: Declaration): Declaration | undefined {
   const guest = inForce(state, UNATTENDED_SINCE) ? findDeclarable(state, declared) : undefined;
   const left = guest !== undefined && 'uid' in guest ? heldFrom(follow, guest) : undefined;
-  if (left !== undefined && guest?.kind === 'vmset' && declared.kind === 'vmset')
-    return needsBuild(left, declared.template) ? undefined : { ...declared, template: specOf(guest) };
-  if (left === undefined || guest?.kind !== 'vm' || declared.kind !== 'vm') return undefined;
-  if (needsBuild(left, specToStore(state, { ...guest, spec: left }, declared.spec))) return undefined;
+  if (left === undefined || !isGuestObject(guest)) return undefined;
+  // Any setting may be the cure for a failure, such as a longer time to get ready.
+  const isNew = (spec: VmSpec) => (leftBuild(guest)?.hasFailed ? !same(left, spec) : needsBuild(left, spec));
+  if (guest.kind === 'vmset' && declared.kind === 'vmset')
+    return isNew(declared.template) ? undefined : { ...declared, template: specOf(guest) };
+  if (guest.kind !== 'vm' || declared.kind !== 'vm') return undefined;
+  if (isNew(specToStore(state, { ...guest, spec: left }, declared.spec))) return undefined;
   return { ...declared, spec: withKeptFields(guest.spec, declared.spec) };
 }
 

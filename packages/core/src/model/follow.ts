@@ -155,7 +155,7 @@ export const commitPlanSchema = z.strictObject({
   builds: since(8, 'omit', z.array(plannedBuildSchema).max(FOLLOWED_OBJECTS_MAX).optional()),
   /** Warnings come first. */
   notes: since(8, 'omit', notesSchema.optional()),
-  /** The guests that keep a user's rollback, because the commit still has the build that they have left. */
+  /** The guests that keep their rollback, because the commit still has the build that they have left. */
   held: since(8, 'omit', referencesSchema.optional()),
 });
 /** What a commit means for the cluster. */
@@ -225,7 +225,7 @@ export type Outcome = z.infer<typeof outcomeSchema>;
 const lagSchema = z.strictObject({
   kind: z.enum(['host', 'vm', 'vmset']),
   name: vmNameSchema,
-  cause: z.enum(['skipped', 'missing', 'unwell', 'rollback']),
+  cause: z.enum(['skipped', 'missing', 'unwell', 'rollback', 'failed']),
   commit: commitSchema,
   /** Since the first commit that it has missed. */
   sinceMs: z.number(),
@@ -256,7 +256,7 @@ export const followSchema = z.strictObject({
     .array(lagSchema)
     .max(ROLLOUT_HOSTS_MAX + FOLLOWED_OBJECTS_MAX)
     .optional(),
-  /** The guests that have failed a commit since the last deployed one. They come last, so that they do not hold the others again. */
+  /** The guests that have failed with their last new build, the latest failure last. They come last, so that they do not hold the others again. */
   failed: referencesSchema.optional(),
   /** The notes of the last commit that had some and has begun, with the time of its end. */
   noted: z.strictObject({ commit: commitSchema, atMs: z.number(), notes: notesSchema }).optional(),

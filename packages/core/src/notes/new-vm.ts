@@ -27,7 +27,7 @@ function* emptyVolumes(state: ClusterState, vm: string, volumes: readonly Volume
   if (fresh.length === 0) return;
   for (const { formerVm, name, uid, deleting } of state.table('volume').all()) {
     if (formerVm !== vm || !fresh.includes(name) || deleting === true) continue;
-    const wayOut = `add "from: ${uid}" in a file, or from=${uid} to --volume`;
+    const wayOut = `add "from: ${uid}" in a file, volumes.${name}.from = "${uid}" in a flake, or from=${uid} to --volume`;
     yield {
       code: 'VolumeStartsEmpty',
       message: `volume ${name} starts empty: for the data of the former ${vm}, ${wayOut}`,

@@ -181,7 +181,7 @@ t.test('a failed guest goes back alone, and comes last in the next commit', asyn
   t.same(memory(lab), [512, 256, 256]);
   t.same([...lab.systems.values()], ['first', 'next', 'first']);
   t.same(lab.warnings, [
-    'FollowFailed: commit 2aaaaaa has failed, and stopped there: VM vm1 has rolled back: its guest is not ready. It stays on host n2, vm vm0. It has not reached vm vm2. Push a fix, or try again with `n3xctl follow resume infra`',
+    'FollowFailed: commit 2aaaaaa has failed, and stopped there: VM vm1 has rolled back: its guest is not ready. The commit stays on host n2, vm vm0. The commit has not reached vm vm2. Push a fix, or try again with `n3xctl follow resume infra`',
   ]);
   lab.push({ objects: vms(768, BROKEN_MIB, 768) });
   t.same(memory(lab), [768, 256, 768]);
@@ -189,15 +189,43 @@ t.test('a failed guest goes back alone, and comes last in the next commit', asyn
 
 t.test('a guest that has failed once gets later commits, although another fails each time', async (t) => {
   const lab = deployed();
-  lab.push({ objects: vms(BROKEN_MIB, 256, 256) });
-  lab.push({ objects: vms(BROKEN_MIB, BROKEN_MIB, 256) });
-  lab.push({ objects: vms(BROKEN_MIB, 512, 256) });
-  t.match(lab.warnings[0], /VM vm0 has rolled back.* It has not reached vm vm1\./);
+  let readyTimeoutSeconds = 100;
+  const push = (mib: number) => {
+    const broken = declaredVm('vm0', BROKEN_MIB);
+    const spec = { ...broken.spec, readyTimeoutSeconds: readyTimeoutSeconds++ };
+    lab.push({ objects: [{ ...broken, spec }, ...vms(256, mib, 256).slice(1)] });
+  };
+  for (const mib of [256, BROKEN_MIB, 512]) push(mib);
+  t.match(lab.warnings[0], /VM vm0 has rolled back.* The commit has not reached vm vm1\./);
   for (const mib of [640, 768]) {
-    lab.push({ objects: vms(BROKEN_MIB, mib, 256) });
+    push(mib);
     t.same(memory(lab), [256, mib, 256]);
   }
   t.same(lab.follow.failed, [{ kind: 'vm', name: 'vm0' }]);
+});
+
+t.test('a build that has failed is tried again only after a change of the guest, or on request', async (t) => {
+  const lab = deployed();
+  const tries = () => lab.done.filter((one) => one.endsWith(String(BROKEN_MIB))).length;
+  lab.push({ objects: vms(BROKEN_MIB, 256, 256) });
+  const generation = () => lab.state.vm('vm0')?.generation ?? 0;
+  const before = generation();
+  for (const mib of [512, 768]) lab.push({ objects: vms(BROKEN_MIB, mib, 256) });
+  t.same([memory(lab), generation(), tries()], [[256, 768, 256], before, 1]);
+  t.same(lab.results, ['deployed', 'returned', 'deployed', 'deployed']);
+  t.match(lab.warnings.join(), /^FollowBehind: vm vm0 has been behind for \w+ \(this build has failed before/);
+  lab.apply({ type: 'followResume', name });
+  lab.run(30);
+  t.ok(generation() > before);
+  lab.push({ objects: vms(512, 768, 256) });
+  t.same(memory(lab), [512, 768, 256]);
+  t.same(lab.follow.behind, undefined);
+});
+
+t.test('the fix for a guest that fits no host must get ready', async (t) => {
+  const lab = deployed();
+  for (const mib of [1_000_000, BROKEN_MIB]) lab.push({ objects: [...vms(256, 256, 256), declaredVm('new', mib)] });
+  t.same(lab.results, ['deployed', 'replaced', 'returned']);
 });
 
 t.test('a broken new guest comes last in the next commit', async (t) => {
@@ -243,7 +271,7 @@ t.test('a host that rolls back leaves the others where they are', async (t) => {
   const lab = deployed();
   lab.push({ objects: vms(512, 256, 256), systems: systems('next', 'next', 'bad') });
   t.same(lab.done, ['n2 live next']);
-  t.match(lab.warnings[0], /It stays on host n2\. It has not reached host n1, vm vm0\./);
+  t.match(lab.warnings[0], /The commit stays on host n2\. The commit has not reached host n1, vm vm0\./);
 });
 
 t.test('a host that does not stay well goes back alone', async (t) => {

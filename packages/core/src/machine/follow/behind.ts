@@ -22,10 +22,12 @@ export function selects({ settings }: Follow, host: Host | undefined): host is H
   return Object.entries(settings.rollout.select ?? {}).every(([key, value]) => hostLabels(host)[key] === value);
 }
 
-/** The build that a user has rolled a guest back from, for as long as the follow respects that. */
-export function heldFrom({ retries, behind }: Follow, guest: Vm | VmSet): VmSpec | undefined {
+/** The build that a guest has left by a rollback, for as long as the follow respects that. */
+export function heldFrom({ retries, behind, failed }: Follow, guest: Vm | VmSet): VmSpec | undefined {
   const left = leftBuild(guest);
-  if (left === undefined || left.hasFailed || retries) return undefined;
+  if (left === undefined || retries) return undefined;
+  // Each further commit would cost the guest two restarts.
+  if (left.hasFailed) return isAmong(failed, guest) ? left.spec : undefined;
   const held = behind?.filter(({ cause }) => cause === 'rollback');
   // Without drift, the rollback has only ended a change by hand.
   return hasDrift(guest) || isAmong(held, guest) ? left.spec : undefined;
@@ -47,6 +49,7 @@ function isBehind(state: ClusterState, follow: Follow, { kind, name, cause, comm
   if (!isGuest(guest)) return false;
   if (failure !== undefined) return true;
   if (cause === 'rollback') return leftBuild(guest)?.hasFailed === false;
+  if (cause === 'failed') return leftBuild(guest)?.hasFailed === true;
   const isOutdated = guest.kind === 'vmset' && setProgress(state, guest).updated < guest.replicas;
   return hasGivenUp(guest) || isUnwell(state, guest) || isOutdated;
 }
@@ -80,7 +83,9 @@ export function lagsAfter({ state, atMs }: Transaction, follow: Changing): Lag[]
     ...missing.map((name) => ({ kind: 'host', name, cause: 'missing' }) as const),
     ...guests([...spared.filter((one) => !isAmong(held, one)), ...earlier], 'unwell'),
     ...guests(held, 'rollback'),
+    ...guests(held, 'failed'),
   ];
+  // `isBehind` keeps the one cause that applies to a held guest.
   const sinceMs = new Map(behind.map((one) => [`${one.kind} ${one.name}`, one.sinceMs]));
   const lags = found.map((one) => ({ ...one, commit, sinceMs: sinceMs.get(`${one.kind} ${one.name}`) ?? atMs }));
   return lags.filter((one) => isBehind(state, follow, one));

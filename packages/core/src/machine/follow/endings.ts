@@ -119,7 +119,7 @@ export function deployed(tx: Transaction, follow: Changing): Follow {
     strays: [],
     collections: follow.collections.filter((name) => inUse.has(name)),
     behindSinceMs: undefined,
-    failed: undefined,
+    failed: follow.change.held && follow.failed?.filter((one) => isAmong(follow.change.held, one)),
   };
   const outcome = { commit, subject, result: 'deployed', message: leftover?.message ?? '' } as const;
   if (inForce(tx.state, UNATTENDED_SINCE)) {
@@ -154,8 +154,8 @@ function restText({ state }: Transaction, follow: Changing): string {
       hosts('updated').length === 0 &&
       rollout?.state === 'aborted' &&
       'The hosts are back',
-    kept.length > 0 && `It stays on ${firstFew(kept, NAMED)}`,
-    unreached.length > 0 && `It has not reached ${firstFew(unreached, NAMED)}`,
+    kept.length > 0 && `The commit stays on ${firstFew(kept, NAMED)}`,
+    unreached.length > 0 && `The commit has not reached ${firstFew(unreached, NAMED)}`,
   ]
     .flatMap((one) => (one ? `. ${one}` : []))
     .join('');

@@ -79,7 +79,11 @@ function permissionFor(follow: Changing, steps: readonly FollowStep[], hosts: re
       empty.length > 0 && `gives ${firstFew(empty, NAMED)} an empty volume beside a kept one`,
     ];
     const what = `${commit} ${effects.filter(Boolean).join(', and ')}`;
-    return wait('approval', `${what}: run \`n3xctl follow approve ${name}\`, or push another commit`);
+    const other =
+      empty.length > 0
+        ? `for the kept data, push the "from" that \`n3xctl follow show ${name}\` names`
+        : 'push another commit';
+    return wait('approval', `${what}: run \`n3xctl follow approve ${name}\`, or ${other}`);
   }
   const restarted = [...hosts.map((host) => `host ${host}`), ...namesIn(steps.filter(({ interrupts }) => interrupts))];
   if (restarted.length === 0 || settings.window === undefined || isWindowOpen(follow)) return undefined;

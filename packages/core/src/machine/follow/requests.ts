@@ -86,7 +86,7 @@ function applyStep(
 ): Verdict {
   const { state } = tx;
   const tried = command.items.map((item) => ({ item, before: findDeclarable(state, item), ...effectsOf(state, item) }));
-  const spared = tried.filter(({ item, before }) => isSpared(state, follow.change, before, removes(item)));
+  const spared = tried.filter(({ item, before }) => isSpared(state, follow, before, removes(item)));
   const verdict = heldBack(tx, follow, step, tried) ?? work();
   if (!verdict.ok) return verdict;
   const items = tried.flatMap((one) => undoOf(tx, one));

@@ -1,5 +1,5 @@
 /** A guest that is unwell before its step says nothing about a commit. It gets its declaration, and the commit goes on. */
-import { type Change, type FollowStep, isAmong, UNATTENDED_SINCE } from '../../model/follow.ts';
+import { type Change, type Changing, type FollowStep, isAmong, UNATTENDED_SINCE } from '../../model/follow.ts';
 import { hasNewSystem } from '../../model/rollout-host.ts';
 import type { Vm } from '../../model/vm.ts';
 import { type Declarable, findDeclarable } from '../collection/members.ts';
@@ -27,7 +27,7 @@ function mayBeHarmed(state: ClusterState, change: Change, vm: Vm): boolean {
 /** Whether a step does not wait for an object, which is still as it was before that step. */
 export function isSpared(
   state: ClusterState,
-  change: Change,
+  { change, strays }: Changing,
   before: Declarable | undefined,
   isRemoved: boolean,
 ): boolean {
@@ -38,5 +38,7 @@ export function isSpared(
   // On the way back, a guest is unwell because of the commit.
   if (change.phase === 'stepsBack') return hasAwayHost || isAmong(change.spared, before);
   if (!isUnwell(state, before)) return false;
+  // A commit that was replaced has left it without a host, so this one must prove that it is the fix.
+  if (isAmong(strays, before) && vms.some(({ assignment }) => assignment === null)) return false;
   return isAmong(change.unwell, before) || !vms.some((vm) => mayBeHarmed(state, change, vm));
 }

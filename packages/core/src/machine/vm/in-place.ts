@@ -93,6 +93,13 @@ function listChangeProblem({ name, spec, volumes = [] }: Existing, next: readonl
       const lines = whileStoppedText(name, `volume detach ${uid}`);
       return `an update does not remove volume ${own} from ${name}: run ${lines}. The volume keeps its data`;
     }
+    if (
+      asked.from !== undefined &&
+      ![uid, volumeSpecs(spec).find((one) => one.name === own)?.from].includes(asked.from)
+    ) {
+      const lines = whileStoppedText(name, `volume detach ${uid}`, addingCommand(name, asked));
+      return `an update does not replace volume ${own} of ${name} by ${asked.from}: run ${lines}. Both keep their data`;
+    }
     const wanted = asked.pool ?? DEFAULT_POOL;
     const named = volumeSpecs(spec).find((one) => one.name === own)?.pool ?? DEFAULT_POOL;
     if (wanted === pool || wanted === named || asked.from !== undefined) continue;

@@ -66,6 +66,8 @@ export function lagText({ name }: Pick<Follow, 'name'>, { cause, message, failur
       return `the commit has no configuration for it; add one, or leave it out with \`n3xctl follow set ${name} --select KEY=VALUE\``;
     case 'unwell':
       return 'it was unwell or away before its turn; it catches up when it is well';
+    case 'failed':
+      return `this build has failed before, as \`n3xctl vm history\` shows; push a fix, or try again with \`n3xctl follow resume ${name}\``;
     case 'rollback':
       return `a user has rolled it back; push a fix, or run \`n3xctl follow resume ${name}\``;
   }
