@@ -191,9 +191,8 @@ t.test('a guest that has failed once gets later commits, although another fails 
   const lab = deployed();
   let readyTimeoutSeconds = 100;
   const push = (mib: number) => {
-    const broken = declaredVm('vm0', BROKEN_MIB);
-    const spec = { ...broken.spec, readyTimeoutSeconds: readyTimeoutSeconds++ };
-    lab.push({ objects: [{ ...broken, spec }, ...vms(256, mib, 256).slice(1)] });
+    const broken = declaredVm('vm0', BROKEN_MIB, { readyTimeoutSeconds: readyTimeoutSeconds++ });
+    lab.push({ objects: [broken, ...vms(256, mib, 256).slice(1)] });
   };
   for (const mib of [256, BROKEN_MIB, 512]) push(mib);
   t.match(lab.warnings[0], /VM vm0 has rolled back.* The commit has not reached vm vm1\./);

@@ -68,14 +68,16 @@ function addSwitch(status: Draft, vm: Vm, seen: Seen, own: ObservedVm | undefine
 }
 
 /**
- * The last list stays while the VM is stopped, for the verdict on its next update. It also stays while the same runner
- * runs on, because the console's log begins anew after a live migration. And it stays until the guest has a new one, or an
- * update in between would be blamed for old failures.
+ * The last list stays until the guest has a new one, also through a restart or a move. Otherwise an update in between would be blamed
+ * for old failures. Only a new build, which may report no units at all, ends it.
  */
-function failedUnitsOf({ status }: Vm, own: ObservedVm | undefined): VmStatus['failedUnits'] {
+function failedUnitsOf({ status, revision }: Vm, own: ObservedVm | undefined): VmStatus['failedUnits'] {
   if (own?.units?.isComplete === true) return [...own.units.failed];
-  if (own?.units !== undefined) return [...(own.lastSwitch?.units?.failed ?? status.failedUnits ?? [])];
-  return own?.process === undefined || own.bootedRunner === status.bootedRunner ? status.failedUnits : undefined;
+  if (own?.units !== undefined)
+    return [...(own.lastSwitch?.units?.failed ?? status.failedUnits ?? revision?.failedUnitsBefore ?? [])];
+  const bootsNewBuild =
+    revision?.state === 'pending' && own?.process !== undefined && own.bootedRunner !== status.bootedRunner;
+  return bootsNewBuild ? undefined : status.failedUnits;
 }
 
 /** Inputs of the VM's build, as found on the host or as known before. */

@@ -206,3 +206,19 @@ t.test('old failures stay known while the guest makes its list anew', async (t) 
   host.update();
   t.same(host.vm().revision?.failedUnitsBefore, ['old.service']);
 });
+
+t.test('old failures stay known through a restart', async (t) => {
+  const host = new Switching();
+  host.show({ units: { failed: ['old.service'], isComplete: true } });
+  host.cluster.apply({ type: 'vmSetPower', name: 'web', power: 'stopped' });
+  host.settle();
+  // As on a real host, these end with the process.
+  Object.assign(host.driver.vms.get('web') ?? {}, { units: undefined, bootedRunner: undefined });
+  host.settle();
+  host.cluster.apply({ type: 'vmSetPower', name: 'web', power: 'running' });
+  t.same(host.settle(), ['start web']);
+  host.driver.boot();
+  host.show({ units: { failed: [], isComplete: false } });
+  host.update();
+  t.same(host.vm().revision?.failedUnitsBefore, ['old.service']);
+});
