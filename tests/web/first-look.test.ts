@@ -68,17 +68,23 @@ for (const width of [1280, 400]) {
     await me.look('snapshots');
     t.ok(await isInSight(page, '.tabs [aria-current=page]'), 'its tab is in sight');
     const old = vm()?.volumes?.[0]?.uid;
-    await ctl(`vm stop ${name}`);
     await me.press('Restore');
-    await me.submit('roll-back', /accept|take note/);
+    await me.submit('roll-back', /shuts down/);
+    settle(lab.cluster);
+    const { uid, hostId } = data.placed(name);
+    lab.must({ type: 'vmStoppedForRestore', hostId, name, uid });
     settle(lab.cluster);
     t.not(vm()?.volumes?.[0]?.uid, old, 'the VM has the data of the snapshot');
+    t.equal(vm()?.status.phase, 'running');
 
     await me.follow('Overview', '.tabs');
     const toggle = (checked: boolean) => page.getByRole('switch', { name: 'High availability', checked });
     await toggle(false).click();
     const on = await me.submit('ha-on', /Maximum data loss in a failover: not set → 5m/);
     t.same(on.lines, [`n3xctl vm update ${name} --failover restart --max-loss 5m`]);
+    await me.sees(shownAs('High availability'), /turning on.*its host has not confirmed/);
+    for (let step = vm()?.fenceChange; step !== undefined; step = vm()?.fenceChange)
+      lab.must({ type: 'vmFenceConfirmed', hostId, name, uid, index: step.index });
     t.has(vm()?.spec, { failover: 'restart', maxLossSeconds: 300 });
     await me.sees(shownAs('High availability'), /on.*it has no replica yet/);
     data.replica(name);

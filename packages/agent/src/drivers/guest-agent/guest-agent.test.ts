@@ -98,10 +98,7 @@ t.test('the guest tells about itself, without control characters', async (t) => 
   t.equal(said.kernel, await inGuest('uname -r'));
   t.strictSame(said.addresses?.[0], { link: 'eth0', address: '10.0.2.15', prefix: 24 });
   t.equal(said.memory?.totalBytes, 1024 * Number(await inGuest("awk '/MemTotal/ { print $2 }' /proc/meminfo")));
-  await eventually(async () => (await host.driver.agents.usedMemory(vm)) !== undefined);
-  const used = (await host.driver.agents.usedMemory(vm)) ?? 0;
-  t.ok(used > 2 ** 20 && used < (said.memory?.totalBytes ?? 0), `its balloon says that it uses ${used} bytes`);
-  t.equal(await host.driver.agents.usedMemory({ name: 'db', uid: 'another' }), undefined);
+  t.equal(await host.driver.agents.usedMemory(vm), undefined, 'its hardware has no balloon');
   const free = 1024 * Number(await inGuest("df -k /data | awk 'END { print $4 }'"));
   t.equal(said.fileSystems?.find(({ mountPoint }) => mountPoint === '/data')?.freeBytes, free);
 });

@@ -81,8 +81,11 @@ function outlook(vm: VmView): View {
 }
 
 function availability(vm: VmView): View {
-  const { name } = vm;
-  const isOn = isHighlyAvailable(vm);
+  const { name, pending } = vm;
+  // The host of a running guest first has to arm its fence.
+  const isArming = pending?.fields.includes('failover') === true && pending.spec.failover === 'restart';
+  const isOn = isArming || isHighlyAvailable(vm);
+  const state = isOn ? outlook(vm) : 'if its host dies, it waits for that host';
   return [
     box(
       'actions',
@@ -93,9 +96,9 @@ function availability(vm: VmView): View {
         target: { name },
         form: (forms) => forms.switchAvailability(vm, !isOn),
       }),
-      isOn ? 'on' : 'off',
+      isArming ? 'turning on' : isOn ? 'on' : 'off',
     ),
-    remark(isOn ? outlook(vm) : 'if its host dies, it waits for that host'),
+    remark(isArming ? 'its host has not confirmed this yet' : state),
   ];
 }
 
