@@ -382,3 +382,25 @@ t.test('the receiver of a switched guest starts the runner that this guest has b
   const afterwards = await readFile(join(directory, 'units/microvm@web.service.d/50-n3x.conf'), 'utf8');
   t.match(afterwards, 'web/current/bin/microvm-run');
 });
+
+t.test('a unit that runs comes onto the lists of the watchdog, and off them', async (t) => {
+  const { supervisor, runner, directory, fence, marker, pid } = await setUp(t);
+  await supervisor.start('web', runner, cause(0));
+  const first = await pid();
+  const listed = async () => [
+    await fence.has('units/microvm@web.service'),
+    await fence.has('freezes/web'),
+    /^ExecCondition=./m.test(await readFile(join(directory, 'units/microvm@web.service.d/50-n3x.conf'), 'utf8')),
+  ];
+  for (const fenced of [true, false]) {
+    t.ok(await supervisor.keepFenced('web', await marker(), { fenced, freezes: fenced }));
+    t.same([await listed(), await pid()], [[fenced, fenced, fenced], first]);
+  }
+  await rm(join(directory, 'units'), { recursive: true });
+  await writeFile(join(directory, 'units'), 'no directory');
+  t.notOk(
+    await supervisor.keepFenced('web', await marker(), { fenced: true, freezes: true }),
+    'not without its drop-in',
+  );
+  await supervisor.stop('web', 5000);
+});
