@@ -63,6 +63,7 @@ await t.test('the watchdog gets a running guest, and lets it go again', async (t
   await home.kill('SIGSTOP');
   await until('it has a process on another host', SLOW_MS, async () => ![0, pid].includes(await pidOf('web')));
   t.ok(await isFrozen(pid), 'the first guest is frozen by then');
+  await until('it runs there', SLOW_MS, async () => (await n1.vm('web')).phase === 'running');
   t.equal(await memoryOf('web'), 192, 'a failover keeps the hardware that has run');
   await home.kill('SIGCONT');
   await until('the first guest is gone', SLOW_MS, async () => (await processOf(pid)) === undefined);
