@@ -110,6 +110,29 @@ t.test('the noun snapshot takes a VM or one of its volumes', async (t) => {
     t.same(await listed(` ${subject}`), ['part'], subject);
 });
 
+t.test('a VM that runs is stopped for a restore, which says if it has failed meanwhile', async (t) => {
+  const { lab, data, answered, restored } = await setUp(t);
+  data.vm('web');
+  const id = data.snapshot('web', 'old');
+  const stopped = () => {
+    data.stop('web');
+    lab.must({ type: 'vmStoppedForRestore', hostId: 1, name: 'web', uid: data.state.vm('web')?.uid ?? '' });
+  };
+  for (const line of ['vm rollback web old', 'volume snapshot restore old']) {
+    const answer = await answered(line, () => {
+      stopped();
+      restored(data.state.index);
+    });
+    t.match(answer, { code: 0, stdout: /restored from snapshot old/, stderr: /web shuts down.*is kept on n1/s }, line);
+  }
+  const failed = await answered('vm rollback web old', () => {
+    lab.must({ type: 'snapshotDelete', id });
+    stopped();
+  });
+  t.match(failed, { code: 7, stderr: /vm web keeps its present data: snapshot .* does not exist/ });
+  t.equal(data.state.vm('web')?.power, 'running');
+});
+
 t.test('a snapshot is taken, listed, restored and deleted', async (t) => {
   const { lab, data, ctl, answered, restored } = await setUp(t);
   const old = data.vm('web', ['data', 'logs']);
@@ -129,7 +152,6 @@ t.test('a snapshot is taken, listed, restored and deleted', async (t) => {
     (await ctl('volume snapshot list logs')).stdout,
     /^ID .*\ns\d+ +two +web +data,logs +ready +user +running +n1 +\d+s\n$/,
   );
-  t.match((await ctl('volume snapshot restore one')).stderr, /VM web is .*stop it/);
   t.match((await ctl('volume snapshot restore two')).stderr, /has the volumes data, logs: name one/);
   t.match(await answered('volume snapshot restore web-data two --as copy', restored), {
     stdout: /^volume copy .*: restored/,

@@ -135,6 +135,7 @@ t.test('room is checked at the request, and again at the start', async (t) => {
   lab.must(lab.assign('other', 1));
   t.match(said(lab.apply({ type: 'vmRestart', name })), /cannot take effect: .*fit.*`n3xctl vm revert db`$/);
   t.equal(lab.db.restarts, 0, 'no reboot is wasted');
+  t.match(said(lab.update({ vcpu: 2 })), /fit.*This includes its pending changes/);
   t.equal(said(lab.update({ labels: { a: 'b' } })), 'ok', 'other updates still work');
   lab.must(lab.apply({ type: 'vmRestart', name, force: true }));
   t.same([...sizes(lab), lab.reasons], [512, 8192, ['RestartRequested', 'StaysPending']], 'a reset goes on without');

@@ -258,7 +258,14 @@ export function changeSpec(tx: Transaction, vm: Vm, asked: Asked): Verdict {
     return unchanged({ generation: vm.generation });
   const what = isSame ? 'its pending changes were changed' : 'its spec was changed';
   const event = { reason: 'UpdateRequested', message: isSame && rebuild ? 'to be rebuilt' : what };
-  return pendingRefusal(tx, vm, asked, split) ?? update(tx, next, { spec: now, rebuild }, event);
+  const verdict = pendingRefusal(tx, vm, asked, split) ?? update(tx, next, { spec: now, rebuild }, event);
+  if (verdict.ok || asked.when !== undefined || vm.pending === undefined || pending !== undefined) return verdict;
+  const { code, message, details } = verdict.error;
+  return no(
+    code,
+    `${message}. This includes its pending changes, which \`n3xctl vm revert ${vm.name}\` drops`,
+    details,
+  );
 }
 
 /** The revision to return to, or the reason why there is none. */
