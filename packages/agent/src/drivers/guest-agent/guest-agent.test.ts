@@ -189,6 +189,7 @@ t.test('a new key has the limits of the one that it replaces, and a second file 
   t.same(await run(keysScript(vm.uid, wanted)), {
     code: 1,
     said: `n3x: ${await inGuest('echo ~root')}/.ssh/authorized_keys2 has a removed key`,
+    output: '',
   });
   t.strictSame(await keysOf('root'), [backup, `no-pty ${key('next')}`]);
   await run('rm ~root/.ssh/authorized_keys2; tar -xf /before.tar -C /');
