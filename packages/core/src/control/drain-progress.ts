@@ -1,6 +1,7 @@
 /** Reports the progress of a drain, VM by VM, for people. */
 import { copiedText } from '../machine/move/copy.ts';
 import { goesAnyway } from '../machine/move/moving.ts';
+import { isParked, vmsToDrain } from '../machine/move/parked.ts';
 import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
 import { setHold, sparesSets } from '../machine/set/spare.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -71,6 +72,8 @@ function afterLeaving(state: ClusterState, vm: Vm): DrainedVm {
 function examine(state: ClusterState, host: Host, vm: Vm, wallMs: number): DrainedVm {
   const { name } = vm;
   if (!host.reachable) {
+    if (isParked(state, vm))
+      return { name, state: 'waiting', to: null, text: `has its data on ${host.name}, which is unreachable` };
     const grace = isFenced(vm.spec) ? graceSecondsOf(state, vm, host) : 0;
     if (grace > 0) {
       const text = `may still run on ${host.name}, which is unreachable: it waits for its grace of ${grace} s, unless you evacuate with --host-is-off`;
@@ -114,7 +117,7 @@ export function drainProgress(state: ClusterState, host: Host, wallMs: number): 
   for (const entry of unstarted) counts[entry.state] += 1;
   let examined = 0;
   let left = 0;
-  for (const vm of [...state.vmsOnHost(host.id)].sort((a, b) => (a.name < b.name ? -1 : 1))) {
+  for (const vm of vmsToDrain(state, host).sort((a, b) => (a.name < b.name ? -1 : 1))) {
     left += 1;
     let entry: DrainedVm;
     if (moveOf(vm) !== undefined || goesAnyway(vm)) entry = onItsWay(state, vm);

@@ -8,12 +8,15 @@ import { inTurn, rotated } from '../base/in-turn.ts';
 import { catchingUp } from '../machine/mirror/take-over.ts';
 import { emptying, goesAnyway, loadsWithout } from '../machine/move/moving.ts';
 import { passingObstacle } from '../machine/move/obstacles.ts';
+import { vmsToDrain } from '../machine/move/parked.ts';
 import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { describeMisfit } from '../machine/placement/fit-text.ts';
+import { misfitsOfReturn } from '../machine/placement/return.ts';
 import { setHold, sparesSets } from '../machine/set/spare.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { type Drain, isDraining } from '../model/drain.ts';
+import { formerEpoch } from '../model/frozen.ts';
 import type { Host } from '../model/host.ts';
 import { delaysDrain, type MoveCause, moveOf } from '../model/move.ts';
 import type { Vm } from '../model/vm.ts';
@@ -140,7 +143,7 @@ function planHost(state: ClusterState, host: Host, drain: Drain, pass: Pass, vie
   // A VM keeps its turn until it starts. Otherwise all would be stopped before the first one fails.
   const starting = unstarted.length - failed.length;
   const room = drain.parallel - emptying(state, host.id) - starting;
-  const all = [...state.vmsOnHost(host.id)].sort(byName);
+  const all = vmsToDrain(state, host).sort(byName);
   const candidates = all.filter((vm) => moveOf(vm) === undefined && !goesAnyway(vm));
   const examined = toExamine(candidates, drain, all.length, view.wallMs);
   const plan: HostPlan = {
@@ -177,6 +180,14 @@ export function awaitedPeer(
   return reason === 'Stays' || reason === 'Pinned' || reason === 'Manual' ? undefined : catchingUp(state, vm);
 }
 
+/** Whether a parked VM is about to get its host back, where its frozen process goes on. It moves after that. */
+function isReturning(state: ClusterState, { name, assignment }: Vm): boolean {
+  const vm = state.vm(name);
+  const host = state.host(assignment?.hostId);
+  if (vm === undefined || host === undefined || formerEpoch(vm, host.id) === undefined) return false;
+  return misfitsOfReturn(vm, host, state.indexes).length === 0;
+}
+
 /** Plans the move of one VM, or notes why it stays. */
 function planVm(plan: HostPlan, vm: Vm, epoch: number): void {
   const { state, drain, stuck } = plan;
@@ -188,7 +199,7 @@ function planVm(plan: HostPlan, vm: Vm, epoch: number): void {
     return;
   }
   const isEarly = drain.mode === 'drain' && Math.abs(wallMs - drain.startedAtMs) < PATIENCE_MS;
-  if (isEarly && passingObstacle(vm) !== undefined) {
+  if ((isEarly && passingObstacle(vm) !== undefined) || isReturning(state, vm)) {
     plan.awaitsVm = true;
     return;
   }
@@ -282,7 +293,7 @@ function note(
   progress: Progress,
   isLate: boolean,
 ): Decision | undefined {
-  const left = [...state.vmsOnHost(host.id)].length;
+  const left = vmsToDrain(state, host).length;
   const base = { type: 'hostDrainNote', hostId: host.id, index: drain.index } as const;
   const decide = (outcome: Drain['outcome'], message: string): Decision | undefined => {
     if (drain.outcome === outcome && (drain.message ?? '') === message) return undefined;
@@ -349,7 +360,7 @@ export function planMoves(state: ClusterState, view: View): Decision[] {
     const { drain } = host;
     if (!isDraining(drain) || host.membership === 'leaving') continue;
     const isLate = drain.deadlineMs !== undefined && view.wallMs >= drain.deadlineMs;
-    const isEmpty = state.indexes.onHost(host.id).size === 0;
+    const isEmpty = state.indexes.onHost(host.id).size === 0 && vmsToDrain(state, host).length === 0;
     // An unreachable host cannot stop its VMs. They fail over, or wait for the host.
     if (!host.reachable && !isLate && !isEmpty) continue;
     if (drain.outcome === 'drained' && isEmpty) continue;

@@ -44,6 +44,8 @@ export const movingSchema = z.discriminatedUnion('cause', [
     live: liveMigrationSchema.optional(),
     /** Why a running VM does not move live, unless its user wanted that. */
     whyCold: z.string().max(256).optional(),
+    /** Set if the VM has its host only for this move; see `machine/move/parked.ts`. */
+    wasParked: z.literal(true).optional(),
   }),
 ]);
 /** A VM that is leaving its host. */

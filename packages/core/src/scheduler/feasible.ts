@@ -80,6 +80,14 @@ export function wayOut({ host, misfits: against }: HostMisfits): string {
   return text.length > REMEDY_MAX ? `${text.slice(0, REMEDY_MAX - 3)}...` : text;
 }
 
+/** A VM without a host can go elsewhere with its volumes, as long as their host answers. */
+function migrationText(vm: Vm, hosts: readonly Host[]): string {
+  const isThere = vmVolumes(vm).some(({ place }) =>
+    hosts.some(({ id, reachable }) => reachable && id === place?.hostId),
+  );
+  return vm.assignment === null && isThere ? `. To move it with its data: n3xctl vm migrate ${vm.name}` : '';
+}
+
 /** Why the VM fits on no host, host by host; undefined when it fits on one. */
 export function explainUnplaceable(vm: Vm, hosts: Iterable<Host>, loads: Loads): Unplaceable | undefined {
   const pinnedTo = vm.spec.placement.host;
@@ -114,7 +122,8 @@ export function explainUnplaceable(vm: Vm, hosts: Iterable<Host>, loads: Loads):
       : 'continue from its replica: n3xctl vm failover';
   // A mirrored VM with a host has lost no data. It just cannot move.
   const staysWithData = vm.assignment !== null && vmVolumes(vm).some(({ mirror }) => mirror !== undefined);
-  const anew = hasData && !staysWithData ? `. To ${without} ${vm.name}${restoreAdvice(vm)}` : '';
+  const anew =
+    hasData && !staysWithData ? `${migrationText(vm, all)}. To ${without} ${vm.name}${restoreAdvice(vm)}` : '';
   const remedy = `${wayOut(closest)}${anew}`;
   const room = MESSAGE_MAX - BETWEEN.length - remedy.length - `; and ${verdicts.length} more hosts`.length;
   let message = needs(vm, rules);

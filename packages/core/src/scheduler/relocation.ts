@@ -5,6 +5,7 @@
 
 import { loadsWithout, staysPut } from '../machine/move/moving.ts';
 import { liveObstacle } from '../machine/move/obstacles.ts';
+import { isParked } from '../machine/move/parked.ts';
 import { failingHosts } from '../machine/move/starts.ts';
 import { loadsBeside } from '../machine/move/together.ts';
 import { misfits } from '../machine/placement/fit.ts';
@@ -123,7 +124,7 @@ export function relocateTogether(
   known?: Loads,
 ): Relocation | undefined {
   const loads = known ?? state.indexes;
-  const company = companyOf(state, vm, cause);
+  const company = isParked(state, vm) ? undefined : companyOf(state, vm, cause);
   if (company === undefined) return undefined;
   if ('message' in company) return { type: 'stuck', reason: 'NoHostFits', message: company.message };
   const found = hostsTogether(state, company, others, loads);

@@ -2,6 +2,8 @@
  * L2 for the VMs that drains and rebalancing stop: a drain is over only when they have started again, and a host on
  * which one fails to start gets no other. The code follows statuses in the log, not the mark that `apply` keeps.
  */
+
+import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host';
 import { isLeaving, moveOf } from '@n3x/core/model/move';
@@ -13,6 +15,12 @@ import { rule } from '../world/rule.ts';
 export const DRAIN_WAITS = rule('L2 drain-waits', {
   summary: 'a host counts as drained only when the VMs that ran there have started elsewhere',
   broken: 'A drain reported success while its VM was down. Look at the reports about the VM after its move.',
+  shows: ['entries', 'applies'],
+});
+
+export const DRAIN_TAKES_DATA = rule('L2 drain-takes-data', {
+  summary: 'a host counts as drained only when no VM needs data that is on it',
+  broken: 'A drain reported success, and left the volumes of a VM behind. Look at VMs without an assignment.',
   shows: ['entries', 'applies'],
 });
 
@@ -62,10 +70,15 @@ export class MovedVmRules {
     this.#down.set(name, assignment?.hostId ?? 0);
   }
 
-  #host(state: ClusterState, { id, name, drain }: Host): void {
+  #host(state: ClusterState, { id, name, drain, reachable }: Host): void {
     const wasDrained = this.#drained.delete(id);
     if (drain?.outcome !== 'drained') return;
     this.#drained.add(id);
+    const needsHost = (vm: Vm): boolean =>
+      vm.spec.disposable !== true && vm.volumes?.some(({ created, place }) => created && place?.hostId === id) === true;
+    const left = !wasDrained && reachable && inForce(state, 8) ? [...state.vms()].find(needsHost) : undefined;
+    if (left !== undefined)
+      throw new Violation(DRAIN_TAKES_DATA, `${name} is drained, but has the data of ${left.name}`);
     const [down] = [...this.#down].find(([, hostId]) => hostId === id) ?? [];
     if (wasDrained || down === undefined) return;
     throw new Violation(DRAIN_WAITS, `${name} is drained, although ${down} is ${state.vm(down)?.status.phase}`);

@@ -51,6 +51,15 @@ export const MOVE_MUTATIONS: readonly Mutation[] = [
     },
   ),
   bug(
+    'parked-vm-left-behind',
+    'a drain overlooks the VMs that have data on its host, but no assignment',
+    { budget: 60, workload: 'backups', hosts: 3, profile: 'calm', durationMs: 30_000 },
+    {
+      find: 'return [...state.vmsOnHost(id), ...parked.map((vm) => atItsData(state, vm))];',
+      replace: 'return [...state.vmsOnHost(id)];',
+    },
+  ),
+  bug(
     'moved-vm-lost',
     'a VM that has left its host is taken for one that nobody wants to run',
     { budget: 20, ...MOVES, profile: 'calm' },

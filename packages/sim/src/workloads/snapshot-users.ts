@@ -4,6 +4,7 @@
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
+import { atItsData } from '@n3x/core/machine/move/parked';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { PoolAbilities } from '@n3x/core/model/pool';
 import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
@@ -130,7 +131,8 @@ const rewire: Wish = whenStill(({ vm, volume, stored, pick, random }) => {
   return stored && { type: 'volumeAttach', name: vm.name, uid: stored.uid, as: name };
 });
 
-const move: Wish = ({ state, vm: { name, uid, assignment, moving }, stored, pick, random }) => {
+const move: Wish = ({ state, vm, stored, pick, random }) => {
+  const { name, uid, assignment, moving } = atItsData(state, vm);
   const host = pick([...state.hosts()]);
   if (host === undefined) return undefined;
   if (random.below(4) === 0) return stored && { type: 'volumeMove', uid: stored.uid, host: host.name };
@@ -142,7 +144,9 @@ const move: Wish = ({ state, vm: { name, uid, assignment, moving }, stored, pick
 const drain: Wish = ({ state, pick, random }) => {
   const busy = [...state.hosts()].find((host) => host.drain !== undefined);
   if (busy !== undefined) return busy.drain?.outcome && { type: 'hostUndrain', name: busy.name };
-  const host = pick([...state.hosts()]);
+  // A host with the data of a parked VM comes first.
+  const parked = state.vm([...state.indexes.unassignedWithData].sort()[0]);
+  const host = state.host(parked && atItsData(state, parked).assignment?.hostId) ?? pick([...state.hosts()]);
   return (
     host && { type: 'hostDrain', name: host.name, mode: random.below(3) === 0 ? 'evacuate' : 'drain', parallel: 2 }
   );

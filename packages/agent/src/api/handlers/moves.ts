@@ -4,6 +4,7 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { drainProgress } from '@n3x/core/control/drain-progress';
 import type { Command } from '@n3x/core/machine/command';
+import { atItsData, dataHostIds } from '@n3x/core/machine/move/parked';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { DRAIN_PARALLEL, DRAIN_PARALLEL_MAX } from '@n3x/core/model/drain';
 import { moveTargetId } from '@n3x/core/model/move';
@@ -110,9 +111,11 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
   const { name } = call.params;
   const { ifModifiedIndex } = call.query;
   const before = await call.stateFor('linearizable');
-  const vm = knownVm(before, name);
+  const vm = atItsData(before, knownVm(before, name));
   if (vm.assignment === null) {
-    const message = `VM ${name} has no host to leave: \`n3xctl vm explain ${name}\` says where it would go`;
+    const message = dataHostIds(vm).some((id) => before.host(id) !== undefined)
+      ? `VM ${name} has only its data on a host, and moving that needs a newer n3xd on every host: finish the upgrade, or start the VM first`
+      : `VM ${name} has no host to leave: \`n3xctl vm explain ${name}\` says where it would go`;
     throw new N3xError('N3X_REFUSED', message, { details: { name } });
   }
   const { host, together, ...wishes } = call.body;

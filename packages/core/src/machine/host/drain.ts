@@ -7,6 +7,7 @@ import type { Vm } from '../../model/vm.ts';
 import { aboutHost } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { giveUp } from '../move/moving.ts';
+import { vmsToDrain } from '../move/parked.ts';
 import { unstartedFrom } from '../move/starts.ts';
 import { keepCordon } from '../rollout/cordon.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
@@ -46,7 +47,7 @@ export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'
   ) {
     return unchanged({ ...values, index: before.index });
   }
-  const onHost = [...tx.state.vmsOnHost(host.id)].length;
+  const onHost = vmsToDrain(tx.state, host).length;
   const drain: Drain = {
     mode,
     parallel,
@@ -88,7 +89,7 @@ export function applyHostUndrain(tx: Transaction, command: HostCommand<'hostUndr
   if (drain === undefined && cordonedSinceMs === undefined) return unchanged({ hostId: host.id });
   stopEmptying(tx, host, `the drain of ${host.name} was ended`);
   tx.put({ ...rest, generation: host.generation + 1 });
-  const left = [...tx.state.vmsOnHost(host.id)].length;
+  const left = vmsToDrain(tx.state, host).length;
   const why = drain === undefined ? 'was cordoned' : `was drained with ${vms(left)} left`;
   tx.event(aboutHost(host), 'Undrained', `${why}; takes VMs again`);
   return done({ hostId: host.id });
@@ -102,7 +103,7 @@ export function applyHostDrainNote(tx: Transaction, command: HostCommand<'hostDr
   const before = host.drain;
   // The note is about an earlier drain, or one that has ended.
   if (before === undefined || before.index !== index || !isDraining(before)) return unchanged();
-  const left = [...tx.state.vmsOnHost(hostId)].length;
+  const left = vmsToDrain(tx.state, host).length;
   if (outcome === 'drained' && left > 0) {
     return no(ERROR_CODES.conflict, `host ${host.name} is not empty: ${vms(left)} left`, { name: host.name });
   }

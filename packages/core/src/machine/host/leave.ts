@@ -109,7 +109,7 @@ export function applyHostLeave(tx: Transaction, command: HostCommand<'hostLeave'
   if (volumes.length > 0) {
     return no(
       ERROR_CODES.refused,
-      `host ${host.name} still has the volumes ${firstFew(volumes, SHOWN)}: move them with \`n3xctl volume move\`, or delete them, before it leaves`,
+      `host ${host.name} still has the volumes ${firstFew(volumes, SHOWN)}: move a VM with \`n3xctl vm migrate\`, and a detached volume with \`n3xctl volume move\`, or delete them, before it leaves`,
       { name: host.name, volumes: volumes.slice(0, KEPT) },
     );
   }

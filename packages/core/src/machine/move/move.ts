@@ -25,6 +25,7 @@ import { unsettleVolumes, volumesToCopy } from '../volume/volumes.ts';
 import type { MoveCommand } from './commands.ts';
 import { startCopying } from './copy.ts';
 import { emptying, giveUp, loadsWithout, staysPut, withMove } from './moving.ts';
+import { atItsData, isParked, unparked } from './parked.ts';
 import { failingHosts, withStartOwed } from './starts.ts';
 import { beginStream, failLive, moveMode } from './stream.ts';
 
@@ -130,8 +131,9 @@ function targetRefusal(
 export function beginMove(tx: Transaction, command: MoveRequest, together?: Together): Verdict {
   const { state } = tx;
   const { name, uid, epoch, cause, targetId } = command;
-  const vm = state.vm(name);
-  if (vm === undefined || vm.uid !== uid) return notFound('VM', name, 'it went while its move was planned');
+  const found = state.vm(name);
+  if (found === undefined || found.uid !== uid) return notFound('VM', name, 'it went while its move was planned');
+  const vm = atItsData(state, found);
   const { assignment } = vm;
   const source = assignment === null ? undefined : state.host(assignment.hostId);
   if (assignment === null || source === undefined || assignment.epoch !== epoch) {
@@ -161,18 +163,19 @@ function recordMove(
   mode: Pick<Move, 'live' | 'whyCold'>,
 ): Verdict {
   const { name, cause, targetId } = command;
-  // A stopped VM needs no build, and an evacuation does not wait for one.
-  const step = vm.power === 'running' && cause !== 'evacuate' ? 'prepare' : 'leave';
+  const wasParked = isParked(tx.state, vm);
+  // A VM that does not run needs no build, and an evacuation does not wait for one.
+  const step = vm.power === 'running' && cause !== 'evacuate' && !wasParked ? 'prepare' : 'leave';
   const moving: Move = {
     cause,
     step,
     index: tx.index,
     sinceMs: tx.atMs,
-    ...mode,
+    ...(wasParked ? { wasParked } : mode),
     ...(targetId === undefined ? {} : { targetId }),
     ...(command.weighing === undefined ? {} : { weighing: command.weighing }),
   };
-  const { moveFailure: _failure, ...rest } = vm;
+  const { moveFailure: _failure, ...rest } = wasParked ? unparked(vm, source, tx.index) : vm;
   if (step === 'prepare') {
     tx.put({ ...rest, moving });
     const how = mode.live === undefined ? 'it runs on until that has built it' : 'it keeps running';

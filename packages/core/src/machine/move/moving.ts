@@ -4,7 +4,7 @@ import { boundText } from '../../model/data-place-text.ts';
 import { foreignRunnerText } from '../../model/foreign-runner-text.ts';
 import { type Host, hostZone } from '../../model/host.ts';
 import { isLeaving, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { type Vm, vmVolumes, withoutProcess } from '../../model/vm.ts';
 import { awaitsTakeOver, isDisposable } from '../../model/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import { replicaPlan } from '../snapshot/replicas.ts';
@@ -12,7 +12,9 @@ import { type Loads, withoutVm } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { changingPool } from '../volume/volume-of.ts';
+import { unsettleVolumes } from '../volume/volumes.ts';
 import { liveObstacle } from './obstacles.ts';
+import { dataHostIds, isParked } from './parked.ts';
 
 /** Why a VM must not be moved for this cause, as text to follow its name; undefined when it may. */
 export function staysPut(
@@ -46,6 +48,11 @@ export function staysPut(
   if (vmVolumes(vm).some(({ origin }) => origin !== undefined)) {
     return { reason: 'HasData', message: 'has a volume that is being restored, and can move when that is done' };
   }
+  if (isParked(state, vm) && dataHostIds(vm).length > 1) {
+    const message =
+      'has its volumes on several hosts: detach those of one host, and move them with `n3xctl volume move`';
+    return { reason: 'HasData', message };
+  }
   if (cause === 'rebalance' && !isDisposable(vm) && liveObstacle(state, vm) !== undefined) {
     const message = 'has volumes, and no data is copied to even out the hosts: move it with n3xctl vm migrate';
     return { reason: 'HasData', message };
@@ -56,6 +63,7 @@ export function staysPut(
 
 /** Resource usage without this VM, on both its current host and its move target. */
 export function loadsWithout(state: ClusterState, vm: Vm, loads: Loads = state.indexes): Loads {
+  if (isParked(state, vm) && vm.assignment !== null) return loads;
   const place = (hostId: number) => {
     const host = state.host(hostId);
     return { hostId, zone: host === undefined ? '' : hostZone(host) };
@@ -88,7 +96,15 @@ export function withMove(
 
 /** Cancels the move of a VM. It stays with its old host, and the target removes what it has built. */
 export function giveUp(tx: Transaction, vm: Vm, reason: string): void {
-  tx.put(withoutMove(vm));
+  if (moveOf(vm)?.wasParked && !vm.deleting) {
+    // Nobody has checked that it may run there.
+    const waits = vm.power === 'running';
+    const status = { phase: waits ? 'pending' : 'stopped', reason: waits ? 'StartRequested' : 'NotStarted' } as const;
+    tx.putVmStatus(
+      { ...unsettleVolumes(withoutMove(vm)), assignment: null },
+      { ...withoutProcess(vm.status), ...status, message: waits ? 'waits for a host' : '' },
+    );
+  } else tx.put(withoutMove(vm));
   const host = tx.state.host(vm.assignment?.hostId)?.name ?? 'its host';
   tx.event({ kind: 'vm', name: vm.name }, 'MoveCancelled', `stays on ${host}: ${reason}`, 'warning');
 }

@@ -69,6 +69,7 @@ export class VmIndexes implements Loads {
   readonly #waiting = new Set<string>();
   readonly #awaitingRoom = new Set<string>();
   readonly #idle = new Set<string>();
+  readonly #unassignedWithData = new Set<string>();
   readonly #moving = new Set<string>();
   readonly #unstarted = new Set<string>();
   readonly #protected = new Set<string>();
@@ -124,6 +125,11 @@ export class VmIndexes implements Loads {
   /** Names of the other assigned VMs that have released their room, in no particular order. */
   get idle(): ReadonlySet<string> {
     return this.#idle;
+  }
+
+  /** Names of VMs without a host that have volumes or a home, in no particular order. */
+  get unassignedWithData(): ReadonlySet<string> {
+    return this.#unassignedWithData;
   }
 
   /** Names of VMs with volumes, in no particular order. */
@@ -417,6 +423,7 @@ export class VmIndexes implements Loads {
   #add(vm: Vm): void {
     this.images.countVm(vm, 1);
     if (waitsForHost(vm)) this.#waiting.add(vm.name);
+    if (vm.assignment === null && (vm.volumes ?? vm.home) !== undefined) this.#unassignedWithData.add(vm.name);
     if (vm.stoppedOn !== undefined) this.#unstarted.add(vm.name);
     if (vm.protected === true) this.#protected.add(vm.name);
     if (vm.replication !== undefined) for (const id of vm.replication.hostIds) this.#hold(vm, id, 1);
@@ -481,6 +488,7 @@ export class VmIndexes implements Loads {
   #remove(vm: Vm): void {
     this.images.countVm(vm, -1);
     this.#waiting.delete(vm.name);
+    if (vm.assignment === null) this.#unassignedWithData.delete(vm.name);
     this.#unstarted.delete(vm.name);
     if (vm.protected === true) this.#protected.delete(vm.name);
     if (vm.replication !== undefined) for (const id of vm.replication.hostIds) this.#hold(vm, id, -1);

@@ -226,7 +226,8 @@ export function checkVmStep(state: ClusterState, changes: readonly ObjectChange[
     if (before?.kind === 'vm') checkReservation(state, before, object, found);
     const move = moveOf(object);
     if (move?.index === index) checkMove(state, object, found);
-    const isAssigned = assignedAt(object) === index;
+    // A parked VM only leaves the host that it gets.
+    const isAssigned = assignedAt(object) === index && move?.wasParked === undefined;
     const host = state.host(isAssigned ? object.assignment?.hostId : move?.index === index ? move.targetId : 0);
     const former = before?.kind === 'vm' && before.takenFrom?.epoch === object.assignment?.epoch ? before : undefined;
     if (host !== undefined) checkArrival(state, object, host, isAssigned, found, former?.takenFrom?.load);
