@@ -771,6 +771,10 @@
           type = "retention";
           description = "which scheduled snapshots to keep";
         };
+        backup = {
+          type = "bool";
+          description = "whether the backups of its VM have it (default: true)";
+        };
       };
       description = "settings of `n3xctl volume set` for each volume. The volume of `disk` is root";
     };

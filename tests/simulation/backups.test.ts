@@ -20,6 +20,7 @@ t.test('backups are made, restored and expired, while hosts, targets and clocks 
     snapshotsRenewed: 1,
     slicesRead: 1,
     stepsKept: 1,
+    volumesExcluded: 1,
     restoresBesideOthers: 1,
   };
   holds(t, 'backups', ['default', 'calm', 'crashing'], least, 30_000);

@@ -132,6 +132,7 @@ async function vaultOf(t: Test, { volumes, mirrors }: Awaited<ReturnType<typeof 
     mirrors,
     store: volumes.store,
     images: volumes.snapshots,
+    templates: volumes.images,
     restic: (one) => backups.restic(one, signal),
     stage: async () => join(home, 'stage'),
     count: (bytes) => {

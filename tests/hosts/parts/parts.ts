@@ -9,8 +9,10 @@ export interface Part {
   readonly prepare?: (site: Site) => Promise<string>;
   /** Runs once the guest is up. */
   readonly add?: (site: Site, vm: string) => Promise<unknown>;
-  /** Scripts that store a word in the part, and print it. `isSaved`: snapshots and backups have it. */
+  /** Scripts that store a word in the part, and print it. `isSaved`: snapshots and exports have it. */
   readonly data?: { readonly write: (word: string) => string; readonly read: string; readonly isSaved: boolean };
+  /** Set if backups lack its data. A restore in place leaves that alone, and a restored copy has none. */
+  readonly isExcluded?: true;
   /** A script that prints what must never change in this VM, and must differ in a clone. */
   readonly identity?: string;
   /** Shows the part in one line, and what that must match. */
@@ -18,6 +20,8 @@ export interface Part {
   readonly shows?: RegExp;
   /** Set if a clone, an import or a restored copy goes without it. */
   readonly staysWithOriginal?: true;
+  /** Set if only a clone goes without it. */
+  readonly isNotCloned?: true;
 }
 
 const inGuest = (script: string) => (site: Site, vm: string) => site.ask(vm, script);
@@ -47,6 +51,16 @@ export const PARTS = {
     fields: ['source.volumes'],
     prepare: async () => '--volume data:32M:/data --volume bare:16M',
     data: inDirectory('/data'),
+  },
+  'excluded volume': {
+    fields: [],
+    prepare: async () => '--volume media:16M:/media',
+    add: (site, vm) => site.ctl(`volume set ${vm}/media --no-backup`),
+    data: { ...inDirectory('/media'), read: 'cat /media/word 2>/dev/null || echo none' },
+    isExcluded: true,
+    look: ofRecord,
+    shows: /"backup":false/,
+    staysWithOriginal: true,
   },
   'own disk': {
     fields: ['source.modules'],
@@ -160,7 +174,7 @@ export const PARTS = {
     add: (site, vm) => site.ctl(`vm annotate ${vm} owner=ops`),
     look: ofRecord,
     shows: /"owner":"ops"/,
-    staysWithOriginal: true,
+    isNotCloned: true,
   },
   protection: {
     fields: [],

@@ -4,7 +4,17 @@ import type { Row } from './table.ts';
 /** By the name of their test file. */
 export const ROWS = {
   generated: {
-    parts: ['volume', 'secret', 'two networks', 'forwarded port', 'replica', 'start order', 'reservation', 'notes'],
+    parts: [
+      'volume',
+      'excluded volume',
+      'secret',
+      'two networks',
+      'forwarded port',
+      'replica',
+      'start order',
+      'reservation',
+      'notes',
+    ],
     memory: '160M',
     refusals: {},
   },

@@ -55,9 +55,13 @@ class Subject {
   }
 
   /** Asks a guest for each part. Its saved places must have the word `saved`, and the others `last`. */
-  async check(t: Test, vm: string, saved: string, last: string, isClone = false): Promise<void> {
+  async check(t: Test, vm: string, saved: string, last: string, verb?: Verb): Promise<void> {
     await this.#power(vm, true);
-    for (const [name, { data, identity, look, shows = /$^/, staysWithOriginal }] of this.#parts) {
+    const isClone = verb === VERBS.clone;
+    const unsaved = vm === this.vm ? last : 'none';
+    for (const [name, part] of this.#parts) {
+      const { data, identity, look, shows = /$^/, staysWithOriginal, isNotCloned, isExcluded } = part;
+      const word = isExcluded && verb?.restoresBackup ? unsaved : data?.isSaved ? saved : last;
       if (identity !== undefined && (vm === this.vm || isClone)) {
         const found = await this.#site.ask(vm, identity);
         const known = this.#identities.get(name)?.split(' ') ?? [];
@@ -67,9 +71,8 @@ class Subject {
           known,
         });
       }
-      if (data !== undefined)
-        t.equal(await this.#site.ask(vm, data.read), data.isSaved ? saved : last, `${vm}: ${name}`);
-      if (look !== undefined && (vm === this.vm || !staysWithOriginal))
+      if (data !== undefined) t.equal(await this.#site.ask(vm, data.read), word, `${vm}: ${name}`);
+      if (look !== undefined && (vm === this.vm || !(staysWithOriginal || (isNotCloned && isClone))))
         t.match(await look(this.#site, vm), shows, `${vm}: ${name}`);
     }
   }
@@ -104,8 +107,8 @@ class Subject {
     if (verb.result === 'renamed') this.vm = id;
     if (verb.result === 'moved') t.not((await site.vm(this.vm)).hostName, before.hostName, 'on another host');
     if (verb.keepsRunning && isRunning) t.equal(await site.ask(this.vm, BOOT_ID), boot, 'the guest runs on');
-    if (verb.result !== 'copy') return await this.check(t, this.vm, id, last);
-    await this.check(t, id, id, last, verb === VERBS.clone);
+    if (verb.result !== 'copy') return await this.check(t, this.vm, id, last, verb);
+    await this.check(t, id, id, last, verb);
     await site.ctl(`vm delete ${id} --yes --wait`);
     await this.check(t, this.vm, last, last);
   }

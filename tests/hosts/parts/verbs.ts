@@ -24,6 +24,8 @@ export interface Verb {
   readonly after?: (cell: Cell) => Promise<unknown>;
   /** What it makes of the VM: one on another host, one with the name `id`, or a further one with that name. */
   readonly result?: 'moved' | 'renamed' | 'copy';
+  /** Set if its data comes from a backup. */
+  readonly restoresBackup?: true;
   /** Set if only one power state has this verb. */
   readonly only?: 'running' | 'stopped';
   /** Set if a running guest must not boot again. */
@@ -116,12 +118,14 @@ export const VERBS = {
   'restore in place': {
     save: ({ vm }) => `backup create ${vm}`,
     command: ({ vm }) => `backup restore ${vm} --in-place --yes`,
+    restoresBackup: true,
   },
   // The restores have left replaced volumes.
   prune: { command: ({ vm }) => `volume prune ${vm} --yes --wait` },
   'restore as a copy': {
     save: ({ vm }) => `backup create ${vm}`,
     command: ({ vm, id }) => `backup restore ${vm} --as ${id}`,
+    restoresBackup: true,
     result: 'copy',
   },
   'export and import': {

@@ -6,18 +6,21 @@ import { type Cursor, isActive } from '@n3x/core/model/backup-job';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { BackupAction, BackupOutcome, BackupPort, BackupResult } from '@n3x/core/ports/backups';
 import type { DriverInput } from '@n3x/core/ports/driver-input';
+import type { ImageAction } from '@n3x/core/ports/images';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { Clients } from '../base/clients.ts';
 import { readdir, rm } from '../base/disk.ts';
 import { errorCode, isMissing } from '../base/files.ts';
+import type { ImageSink } from '../drivers/storage/images/image-store.ts';
 import { listStored } from './catalog.ts';
 import { saveState } from './cluster-state.ts';
 import { copy } from './copy.ts';
 import { receiveFile, restore, verify } from './read.ts';
 import { checkRepository, forget, isAppendOnly } from './repository.ts';
 import { Restic, ResticError } from './restic.ts';
-import { cacheOf, type ResticHost, resticHost } from './restic-host.ts';
+import { cacheOf, type ResticHost, resticDirectory, resticHost } from './restic-host.ts';
 import { save, sendFile } from './save.ts';
+import { readTemplate, saveTemplates } from './templates.ts';
 import { MEMORY_DIRECTORY } from './tree-stage.ts';
 import type { Work } from './work.ts';
 
@@ -27,7 +30,7 @@ const MOVED_MS = 1_000;
 const CHECK_CACHE = 'restic-check-cache-';
 
 /** What the driver needs of its host. */
-export interface BackupDriverOptions extends Pick<Work, 'store' | 'images' | 'mirrors'> {
+export interface BackupDriverOptions extends Pick<Work, 'store' | 'images' | 'templates' | 'mirrors'> {
   readonly name: string;
   readonly dataDir: string;
   readonly membership: { readonly clusterId: string; readonly hostId: number };
@@ -47,8 +50,10 @@ async function act(work: Work, action: BackupAction): Promise<BackupResult> {
   if (action.type === 'save') return await save(work, action);
   if (action.type === 'copy') return await copy(work, action);
   if (action.type === 'verify') return await verify(work, action);
-  if (action.type === 'saveState')
-    return { state: await saveState(work, action.target, await work.stage(action.target.name)) };
+  if (action.type === 'saveState') {
+    const state = await saveState(work, action.target, await work.stage(action.target.name));
+    return { state, ...(await saveTemplates(work, action.target, action.templates)) };
+  }
   if (action.type === 'list') {
     if (action.checks) await checkRepository(work.restic(action.target), false);
     return { listing: await listStored(work.restic(action.target)) };
@@ -146,8 +151,13 @@ export class BackupDriver implements BackupPort {
     return new Restic(target, this.#host, signal);
   }
 
+  /** Writes the backup of a template into an image. */
+  readTemplate({ target, backup }: Extract<ImageAction, { type: 'restore' }>, sink: ImageSink): Promise<void> {
+    return readTemplate(this.restic(target, sink.signal), backup, sink);
+  }
+
   get #home(): string {
-    return join(this.#options.dataDir, 'backups');
+    return resticDirectory(this.#options.dataDir);
   }
 
   /** The start of the names of this member's stages. Several clusters may share the directory of a pool. */
@@ -183,7 +193,7 @@ export class BackupDriver implements BackupPort {
 
   /** Never rejects. */
   async #finish(token: number, action: BackupAction, signal: AbortSignal): Promise<void> {
-    const { store, images, mirrors, name, loop } = this.#options;
+    const { store, images, templates, mirrors, name, loop } = this.#options;
     let bytes = 0;
     let cursor: Cursor | undefined;
     let known: { readonly totalBytes?: number; readonly share?: number } = {};
@@ -196,6 +206,7 @@ export class BackupDriver implements BackupPort {
       signal,
       store,
       images,
+      templates,
       mirrors,
       loop,
       restic: (target) => this.restic(target, signal),

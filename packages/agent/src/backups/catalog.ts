@@ -15,6 +15,8 @@ import { ResticError } from './restic-error.ts';
 /** The tags of a backup, and of a step on the way to one. */
 export const WHOLE_TAG = 'n3x';
 export const STEP_TAG = 'n3x-step';
+/** The tag of a template. It has the files of a VM with one volume. */
+export const TEMPLATE_TAG = 'n3x-template';
 /** The tag of a cluster's state. */
 export const STATE_TAG = 'n3x-state';
 
@@ -137,11 +139,10 @@ async function readAll(restic: Restic): Promise<Pick<Read, 'snapshots'> & { read
   return { snapshots: snapshots(), unread: unreadOf(ids) };
 }
 
-/** Everything that n3x has stored in a repository. Rejects when the repository cannot be listed at all. */
-export async function listStored(restic: Restic): Promise<Listing> {
-  const { snapshots, unread } = await readAll(restic);
-  const stored = snapshots.flatMap(({ id, time, hostname = '', tags, original }): Stored[] => {
-    if (!tags?.some((tag) => tag === WHOLE_TAG || tag === STEP_TAG)) return [];
+/** The snapshots with one of these tags. */
+function storedIn(restic: Restic, snapshots: Read['snapshots'], ...wanted: string[]): Stored[] {
+  return snapshots.flatMap(({ id, time, hostname = '', tags, original }): Stored[] => {
+    if (!tags?.some((tag) => wanted.includes(tag))) return [];
     const fact = (key: string) => tags.find((tag) => tag.startsWith(`n3x-${key}=`))?.split('=')[1];
     const vm = vmNameSchema.safeParse(fact('vm')).data;
     const vmUid = fact('uid');
@@ -162,10 +163,26 @@ export async function listStored(restic: Restic): Promise<Listing> {
         order: Number(fact('order')) || undefined,
         scheduleIndex: Number(fact('schedule-index')) || undefined,
         sizeMib: Number(fact('size')) || 0,
-        isWhole: tags.includes(WHOLE_TAG),
+        isWhole: tags.includes(WHOLE_TAG) || tags.includes(TEMPLATE_TAG),
       },
     ];
   });
+}
+
+/** The templates in a repository. Rejects when it cannot be listed. */
+export async function listTemplates(restic: Restic): Promise<Stored[]> {
+  return storedIn(restic, (await readSnapshots(restic, ['--tag', TEMPLATE_TAG])).snapshots, TEMPLATE_TAG);
+}
+
+/** Everything that n3x has stored in a repository. Rejects when the repository cannot be listed at all. */
+export async function listStored(restic: Restic): Promise<Listing> {
+  const { snapshots, unread } = await readAll(restic);
   const states = statesIn(snapshots);
-  return { stored, ...(states.length > 0 && { states }), ...(unread.length > 0 && { gap: gapText(restic, unread) }) };
+  const templates = storedIn(restic, snapshots, TEMPLATE_TAG);
+  return {
+    stored: storedIn(restic, snapshots, WHOLE_TAG, STEP_TAG),
+    ...(states.length > 0 && { states }),
+    ...(templates.length > 0 && { templates }),
+    ...(unread.length > 0 && { gap: gapText(restic, unread) }),
+  };
 }

@@ -2,7 +2,7 @@
 
 import { N3xError } from '@n3x/core/base/errors';
 import { sftpLogin, type TargetSettings } from '@n3x/core/model/backup-target';
-import { stat } from '../base/disk.ts';
+import { open, stat } from '../base/disk.ts';
 import { childEnvironment } from '../base/exec.ts';
 import { readSmallText } from '../base/small-file.ts';
 
@@ -28,8 +28,11 @@ export interface Access {
 
 async function checkFile(what: string, path: string, host: string): Promise<void> {
   const found = await stat(path).catch(() => undefined);
-  if (found?.isFile() === true && found.size > 0 && found.size <= FILE_BYTES_MAX) return;
-  const problem = found === undefined ? 'does not exist' : 'is empty, too large or no plain file';
+  const isPlain = found?.isFile() === true && found.size > 0 && found.size <= FILE_BYTES_MAX;
+  const file = isPlain ? await open(path, 'r').catch(() => undefined) : undefined;
+  if (file !== undefined) return await file.close();
+  const flaw = isPlain ? 'cannot be read' : 'is empty, too large or no plain file';
+  const problem = found === undefined ? 'does not exist' : flaw;
   throw new N3xError('N3X_REFUSED', `the ${what} ${path} ${problem} on host ${host}: put it on every host`);
 }
 

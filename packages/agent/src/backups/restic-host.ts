@@ -29,6 +29,11 @@ export interface ResticHost {
   readonly locks: LockWatch;
 }
 
+/** The `directory` of the host with this data directory. */
+export function resticDirectory(dataDir: string): string {
+  return join(dataDir, 'backups');
+}
+
 /** Create one for each start of n3xd. */
 export function resticHost(
   name: string,

@@ -12,6 +12,7 @@ import type { RepositoryFiles } from './repository-reach.ts';
 import { hasProblem, ResticError, type Target } from './restic-error.ts';
 import { limitText, type ResticHost } from './restic-host.ts';
 import { type ResticRun, runRestic } from './restic-process.ts';
+import { withStandIns } from './stand-ins.ts';
 
 export { ResticError };
 
@@ -97,8 +98,9 @@ export class Restic {
 
   /** The files of the repository, for the few things that restic has no command for. */
   async files(): Promise<RepositoryFiles> {
-    const access = await accessTo(this.target.settings, this.host.name);
-    return filesOf({ target: this.target, host: this.host, access, signal: this.#signal });
+    const target = await withStandIns(this.host.directory, this.target);
+    const access = await accessTo(target.settings, this.host.name);
+    return filesOf({ target, host: this.host, access, signal: this.#signal });
   }
 
   /** The result of work that may fail without harm. A failure goes into the journal as `event`. */
@@ -148,13 +150,14 @@ export class Restic {
   }
 
   async #once(args: readonly string[], { from, ...run }: Run): Promise<RunResult> {
-    const { target, host } = this;
+    const { host } = this;
+    const target = await withStandIns(host.directory, this.target);
     const access = await (from
-      ? copyAccess(from.target.settings, target.settings, host)
+      ? copyAccess((await withStandIns(host.directory, from.target)).settings, target.settings, host)
       : accessTo(target.settings, host.name));
     this.#signal.throwIfAborted();
     const repositories = [this, from].flatMap((one) => one?.target.settings.repository ?? []);
-    const isFull = (signal: AbortSignal): Promise<boolean> => new Restic(target, host, signal).#isFull();
+    const isFull = (signal: AbortSignal): Promise<boolean> => new Restic(this.target, host, signal).#isFull();
     const launch = { ...run, host, repositories, access, args, signal: this.#signal, isFull };
     const { result, failure } = await runRestic(launch);
     this.#signal.throwIfAborted();
@@ -163,7 +166,8 @@ export class Restic {
       throw new N3xError('N3X_DRIVER', `host ${host.name} lacks restic or setpriv: install restic and util-linux`);
     // sftp meets the same failure, and rejects with its cause.
     if (failure.lacksCause) await (await this.files()).disk?.bytesOf('config');
-    throw this.#error(failure.mayBeFull && (await this.#isFull()) ? { ...failure, problem: 'full' } : failure);
+    const isFilled = failure.mayBeFull && (await this.#isFull());
+    throw new ResticError(target, host.name, isFilled ? { ...failure, problem: 'full' } : failure);
   }
 
   async #isFull(): Promise<boolean> {

@@ -8,6 +8,7 @@ import { writeArchive } from './archive.ts';
 import { saveState } from './cluster-state.ts';
 import type { Image } from './pieces.ts';
 import { keepReserve } from './reserve.ts';
+import { saveTemplates } from './templates.ts';
 import { upload } from './upload.ts';
 import type { Work } from './work.ts';
 
@@ -48,7 +49,8 @@ export async function save(work: Work, action: BackupActionOf<'save'>): Promise<
     count: work.count,
     expect: work.expect,
   });
-  return action.withState ? { made, state: await saveState(work, target, stage) } : { made };
+  const state = action.withState && { state: await saveState(work, target, stage) };
+  return { made, ...state, ...(await saveTemplates(work, target, action.templates)) };
 }
 
 /** Sends the VM to the client. */

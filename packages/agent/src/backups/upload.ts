@@ -35,6 +35,8 @@ const summarySchema = z.object({
 /** One backup. */
 export interface Upload extends Source {
   readonly facts: BackupFacts;
+  /** The tag of its last snapshot. Default: that of a VM's backup. */
+  readonly tag?: string;
   /** Whether it must be in format 1. */
   readonly isForOldHosts?: boolean | undefined;
   /** A path whose last name marks the stages of this host. */
@@ -96,7 +98,7 @@ class Uploader {
   }
 
   async follow(plan: Plan): Promise<Uploaded> {
-    const { restic } = this.#upload;
+    const { restic, tag = WHOLE_TAG } = this.#upload;
     const totalBytes = plan.leftBytes;
     let parentId = plan.parentId;
     for (let pace: Pace | undefined; ; ) {
@@ -107,7 +109,7 @@ class Uploader {
         newBytes,
         stagedBytes: this.#isStaged ? await stageBytes() : undefined,
       });
-      const made = await this.#store(tree, isWhole ? [WHOLE_TAG] : stepTags(++this.#steps), parentId);
+      const made = await this.#store(tree, isWhole ? [tag] : stepTags(++this.#steps), parentId);
       parentId = made.snapshot_id;
       this.#addedBytes += made.data_added;
       pace = { ms: performance.now() - fromMs, readBytes: leftBytes - plan.leftBytes, addedBytes: made.data_added };

@@ -3,6 +3,7 @@
 import type { Duplex } from 'node:stream';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Cursor } from '@n3x/core/model/backup-job';
+import type { ImageStore } from '../drivers/storage/images/image-store.ts';
 import type { MirrorData } from '../drivers/storage/mirrors/mirror-data.ts';
 import type { SnapshotImages } from '../drivers/storage/pools/snapshot-images.ts';
 import type { VolumeStore } from '../drivers/storage/volumes/volume-store.ts';
@@ -14,6 +15,7 @@ export interface Work {
   readonly signal: AbortSignal;
   readonly store: VolumeStore;
   readonly images: SnapshotImages;
+  readonly templates: Pick<ImageStore, 'whole'>;
   readonly mirrors: Pick<MirrorData, 'restore'>;
   loop(): { readonly state: ClusterState; readonly status: { readonly term: number } };
   restic(target: Restic['target']): Restic;

@@ -158,6 +158,7 @@ export async function createDrivers(
     member,
     journal,
     source: (hostId) => sourceOf(daemon()?.member, hostId),
+    readBackup: (action, sink) => daemon()?.member?.backups.readTemplate(action, sink),
     deliver: (input) => daemon()?.member?.shell.handle(input),
   });
   const standby = new StandbyDriver({

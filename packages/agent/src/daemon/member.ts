@@ -168,6 +168,7 @@ export class Member {
       loop: () => this.shell,
       store: volumes.store,
       images: volumes.snapshots,
+      templates: volumes.images,
       mirrors: components.mirrors.data,
       onFilled: () => void volumes.observe(),
       onAbandoned: () => volumes.sweepAgain(),

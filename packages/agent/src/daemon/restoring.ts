@@ -1,11 +1,10 @@
 /** The daemon's side of `cluster restore`. It is loaded on first use. */
-import { join } from 'node:path';
 import type { ClusterRestoreRequest, ClusterRestoreView } from '@n3x/core/api/cluster-restore';
 import { N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { RequestOptions } from '../api/calls/backend.ts';
-import { resticHost } from '../backups/restic-host.ts';
+import { resticDirectory, resticHost } from '../backups/restic-host.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { type PlannedRestore, planRestore, type Taker } from '../recovery/from-target.ts';
 import { findTrace } from './configured-membership.ts';
@@ -40,7 +39,7 @@ export async function planWithin(
   { timeoutMs, signal }: Pick<RequestOptions, 'timeoutMs' | 'signal'>,
 ): Promise<PlannedRestore> {
   const { config, journal } = host;
-  const restic = resticHost(config.name, join(config.dataDir, 'backups'), journal);
+  const restic = resticHost(config.name, resticDirectory(config.dataDir), journal);
   const hasData = (await findTrace(config)) !== undefined;
   const late = AbortSignal.timeout(Math.ceil(timeoutMs * READ_SHARE));
   try {

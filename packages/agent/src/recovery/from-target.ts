@@ -18,11 +18,12 @@ import { STATE_FILE, secretsKeyOf } from '../backups/cluster-state.ts';
 import { Restic } from '../backups/restic.ts';
 import { hasProblem } from '../backups/restic-error.ts';
 import type { ResticHost } from '../backups/restic-host.ts';
+import { keepStandIns } from '../backups/stand-ins.ts';
 import { type LoadedBackup, readBackup } from './backup-source.ts';
 import { checkFormat, type RestoreOptions, restoreWarnings, withoutData } from './restore.ts';
 import { rescueSecrets } from './secrets.ts';
 import { stillAlive } from './still-alive.ts';
-import { backupNotes, filesNotes, scheduleNotes, successorNotes } from './target-notes.ts';
+import { backupNotes, filesNotes, scheduleNotes, standInNotes, successorNotes } from './target-notes.ts';
 
 const ONLY_VMS = 'run `n3xctl cluster init`, `backup target create` and `backup restore --all`';
 
@@ -43,7 +44,7 @@ export interface PlannedRestore {
   readonly renewed: Renewed;
   /** Whether the host goes on as the former host with its name. */
   readonly keepsPlace: boolean;
-  /** Stores the host's key for the secrets. Call this before the host becomes a member. */
+  /** Stores the host's key for the secrets, and the names of the given files. Call this before the host becomes a member. */
   keep(): Promise<void>;
 }
 
@@ -115,7 +116,7 @@ export async function planRestore(
     .filter(({ name }) => !keepsPlace || name !== host.name)
     .flatMap(({ name }) => departureNotes(state, name))
     .flatMap(({ code, message }) => (code === 'HostSettingsEnd' ? message : []));
-  const targets = [...state.table('backuptarget').all()];
+  const before = new Map([...state.table('backuptarget').all()].map((one) => [one.name, one.settings]));
   const clusterId = randomBytes(16).toString('hex');
   // No VM starts without its volumes. Only a user's Nix code would make new, empty disks.
   const withDisks = new Set([...state.vms()].filter(leavesDataBehind).map(({ name }) => name));
@@ -130,13 +131,14 @@ export async function planRestore(
     holdBack: new Map(held),
     secrets: secrets?.rescued,
     totalLoss: {
-      source: { settings, recipient: key.recipient, stored: listing.stored },
+      source: { settings, recipient: key.recipient, stored: listing.stored, templates: listing.templates },
       state: saved.id,
       keepsPlace,
       isAlone: request.stateOnly !== true,
     },
   });
   const target = state.cluster?.recoveries?.at(-1)?.target ?? '';
+  const adopted = { name: target, settings: state.table('backuptarget').get(target)?.settings ?? settings };
   const notes = [
     ...renewed.notes,
     ...forgotten,
@@ -149,11 +151,16 @@ export async function planRestore(
     ...backupNotes(state, listing, saved),
     ...successorNotes(state, listing, saved),
     ...scheduleNotes(state, target),
-    ...filesNotes(target, targets.find(({ name }) => name === target)?.settings, settings),
+    ...filesNotes(target, before.get(target), adopted.settings),
+    ...standInNotes(state, adopted, settings, secrets?.lost ?? []),
     ...(hasData ? ['data on the disks of this host stays: `n3xctl host orphans` lists what the state lacks'] : []),
     ...(request.dryRun && others.length > 0 ? [`--state takes another state: ${statesText(others)}`] : []),
   ];
   const from = { id: saved.id, atMs: header.madeAtMs, vms: state.vmCount, secrets: secrets?.rescued.keys.size ?? 0 };
   const view = { clusterName: header.clusterName, target, state: from, notes };
-  return { view, clusterId, renewed, keepsPlace, keep: async () => await secrets?.keep() };
+  const keep = async (): Promise<void> => {
+    await secrets?.keep();
+    await keepStandIns(taker.restic.directory, adopted, settings);
+  };
+  return { view, clusterId, renewed, keepsPlace, keep };
 }

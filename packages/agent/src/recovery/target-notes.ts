@@ -1,6 +1,6 @@
 import { newestFirst } from '@n3x/core/machine/backup/stored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { TargetSettings } from '@n3x/core/model/backup-target';
+import { type BackupTarget, TARGET_FILES, type TargetSettings } from '@n3x/core/model/backup-target';
 import { idsOf, type Listing, type SavedState } from '@n3x/core/model/stored-backup';
 import { shortId } from '@n3x/core/model/vm-backups';
 import { noteOn } from '@n3x/core/recovery/total-loss';
@@ -56,5 +56,23 @@ export function filesNotes(name: string, before: TargetSettings | undefined, now
     Object.values(now).flatMap((value) => (value === undefined || known.includes(value) ? [] : value)),
     (values) =>
       `backup target ${name} now uses ${values}, also on hosts that join. \`n3xctl backup target set\` names other files`,
+  );
+}
+
+/** For the files of a target that hosts which join must get from their admin. `lost` are the secrets that do not come back. */
+export function standInNotes(
+  state: ClusterState,
+  { name, settings }: Pick<BackupTarget, 'name' | 'settings'>,
+  given: TargetSettings,
+  lost: readonly string[],
+): string[] {
+  const delivered = [...state.table('secret').all()].filter((one) => one.hosts === 'all' && !lost.includes(one.name));
+  const lacking = TARGET_FILES.flatMap((field) => (settings[field] !== given[field] && settings[field]) || []).filter(
+    (path) => !delivered.some((one) => path.endsWith(`/secrets/${one.name}`)),
+  );
+  return noteOn(
+    lacking,
+    (list) =>
+      `only this host uses the files that you gave. The others need ${list} for backup target ${name}, unless \`n3xctl backup target set\` names other files`,
   );
 }

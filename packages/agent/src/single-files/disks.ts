@@ -38,6 +38,8 @@ export interface Saved {
   readonly disks: readonly Disk[];
   /** Where the VM mounts shared folders, and volumes that are not among the disks. */
   readonly unsaved: readonly string[];
+  /** The names of the volumes that were excluded from a backup. */
+  readonly excluded?: readonly string[];
 }
 
 interface StoredPiece {
@@ -151,7 +153,7 @@ async function listedPieces(restic: Restic, id: string): Promise<PiecesIn> {
 /** The disks of a backup. They fetch only the pieces that are read. */
 export async function backupDisks(restic: Restic, id: string): Promise<Saved> {
   const text = await restic.file(id, MANIFEST_FILE);
-  const { spec, volumes, declared } = parseManifest(text, `backup ${shortId(id)}`);
+  const { spec, volumes, declared, excluded = [] } = parseManifest(text, `backup ${shortId(id)}`);
   const piecesIn = await (formatOf(text) === 1 ? hashedPieces(restic, id, text) : listedPieces(restic, id));
   const cache = new PieceCache(restic, id);
   const disks = volumes.map(
@@ -170,7 +172,9 @@ export async function backupDisks(restic: Restic, id: string): Promise<Saved> {
       },
     }),
   );
-  return savedOf(disks, spec);
+  const { unsaved } = savedOf(disks, spec);
+  const places = excluded.flatMap(({ name }) => mountPointOf(undefined, name, declared) ?? []);
+  return { disks, unsaved: [...unsaved, ...places], excluded: excluded.map(({ name }) => name) };
 }
 
 /** An image that stayed open would keep LVM and ZFS from deleting its snapshot. Behind its end are zeros. */

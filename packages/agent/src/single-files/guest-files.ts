@@ -40,12 +40,14 @@ export class GuestFiles {
   readonly #fish: Guestfish;
   readonly #mounts: Mounts;
   readonly #what: string;
+  readonly #lack: string | undefined;
 
-  /** `what` names the backup or the snapshot. */
-  constructor(fish: Guestfish, mounts: Mounts, what: string) {
+  /** `what` names the backup or the snapshot. `lack` says which volumes it excludes. */
+  constructor(fish: Guestfish, mounts: Mounts, what: string, lack?: string) {
     this.#fish = fish;
     this.#mounts = mounts;
     this.#what = what;
+    this.#lack = lack;
   }
 
   /** What a path leads to. With a limit of 0, no directory is read. */
@@ -62,6 +64,8 @@ export class GuestFiles {
         files.push(...(await this.#describe(path, page.slice(at, at + BATCH))));
       }
       const notes = this.#mounts.notesOn(path, file.type === 'directory');
+      // Only the guest knows where it mounts a disk of its own.
+      if (this.#lack !== undefined && file.type === 'directory') notes.push(this.#lack);
       return { file, files, total: names.length, filesystems: this.#mounts.summary, notes };
     } catch (error) {
       throw this.#explained(error, place);

@@ -111,8 +111,10 @@ export class Reader {
     const disks = saved.disks
       .filter(({ name }) => name !== EFI_VOLUME.name && name !== TPM_VOLUME.name)
       .map((disk) => this.#watched(disk));
-    if (disks.length === 0) throw new N3xError('N3X_REFUSED', `${what} has no volumes, so it has no files`);
+    const lack = saved.excluded?.length ? `${what} excludes the volumes ${saved.excluded.join(', ')}` : undefined;
+    if (disks.length === 0)
+      throw new N3xError('N3X_REFUSED', `${lack ?? `${what} has no volumes`}, so it has no files`);
     const fish = await startAppliance(this.#host, disks, this.#life, this.#leftovers);
-    return new GuestFiles(fish, new Mounts(fish, await findFilesystems(fish, disks), saved.unsaved), what);
+    return new GuestFiles(fish, new Mounts(fish, await findFilesystems(fish, disks), saved.unsaved), what, lack);
   }
 }

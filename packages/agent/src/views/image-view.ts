@@ -27,6 +27,7 @@ export function imageView(state: ClusterState, image: Image): ImageView {
     content: content === undefined ? null : { ...content, ...(system && { system }) },
     ...(moment && { moment }),
     ...(machine && { machine }),
+    ...(image.source.type === 'vm' && { backups: (image.backups ?? []).map(({ target }) => target) }),
     hosts: copies.map(({ hostId, pool, isWhole = false, progress = null, problem = null }) => {
       const { name: host = String(hostId), reachable = false } = state.host(hostId) ?? {};
       return { host, pool, isWhole, reachable, progress, problem };

@@ -77,6 +77,7 @@ export function imageDetails(image: ImageView, paint: Paint, nowMs: number): str
     ['Taken', momentText(image)],
     ['Machine', machineText(image)],
     ['Hosts', hosts.map(hostText).join(', ')],
+    ['Backups', image.backups?.length === 0 ? 'none yet' : (image.backups?.join(', ') ?? '')],
     ['Needed by', neededBy.join(', ')],
   ]);
 }

@@ -159,7 +159,7 @@ export function vmTable(vms: readonly VmView[], paint: Paint, nowMs: number, wid
 function volumePlace(vm: VmView, name: string): string {
   const volume = vm.volumes?.find((one) => one.name === name);
   if (volume === undefined) return '';
-  const kept = volume.keep === true ? ', kept' : '';
+  const kept = `${volume.keep === true ? ', kept' : ''}${volume.protection?.backup === false ? ', excluded from backups' : ''}`;
   const pool = volume.pool === 'default' ? '' : ` in pool ${volume.pool}`;
   return volume.created ? `, ${volume.uid} on ${volume.place?.host ?? 'no host'}${pool}${kept}` : `${pool}${kept}`;
 }

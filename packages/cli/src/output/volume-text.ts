@@ -1,6 +1,7 @@
 /** Volumes as text for people. */
 
 import type { VolumeView } from '@n3x/core/api/volume-routes';
+import { isExcluded } from '@n3x/core/model/protection';
 import { formatAge } from '../sdk/texts/age.ts';
 import { isImported } from '../sdk/texts/machine-text.ts';
 import { formatMemory } from '../sdk/texts/memory.ts';
@@ -53,6 +54,9 @@ function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): C
     { head: 'SIZE', cell: (volume) => formatMemory(volume.sizeMib) },
     { head: 'USED', cell: usedText },
     { head: 'KEEP', cell: (volume) => (volume.keep ? 'yes' : 'no') },
+    ...(volumes.some(isExcluded)
+      ? [{ head: 'BACKUP', cell: (one: VolumeView) => (isExcluded(one) ? 'no' : 'yes') }]
+      : []),
     ...ifAny('snapshots', 'SNAPSHOTS', ({ snapshots }) => String(snapshots ?? '-')),
     ...ifAny('replicas', 'REPLICA', ({ replicas }) => replicaCell(replicas, paint, nowMs)),
     ...ifAny('mirror', 'MIRROR', ({ mirror }) => mirrorCell(mirror, paint)),
@@ -122,6 +126,7 @@ export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): 
     ['Made from', sourceText(volume)],
     ['Last writer', volume.writer === 0 ? 'no VM yet' : `epoch ${volume.writer}`],
     ['Outlives VM', volume.keep ? 'yes' : 'no'],
+    ['Backups', isExcluded(volume) ? 'excluded' : undefined],
     ['Snapshots', snapshots === undefined ? undefined : `${snapshots}: n3xctl snapshot list ${uid}`],
     ['Schedule', scheduleText(volume)],
     ['  problem', schedule?.problem ? paint('bad', printable(schedule.problem)) : undefined],

@@ -101,7 +101,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, object>>>
       protected: true,
       protection: {
         data: { replicate: '1m', replicas: 2, snapshots: '1h', keep: '24,7d' },
-        spare: { replicate: 'off' },
+        spare: { replicate: 'off', backup: false },
       },
     },
     ha: {

@@ -28,7 +28,7 @@ const atNextStart = z.boolean().optional();
 /** Settings of a VM beside its spec. A setting that a file leaves out stays as it is. */
 const vmSettings = {
   protected: z.literal(true).optional(),
-  /** Replicas and scheduled snapshots, by the name of the volume. */
+  /** Replicas, scheduled snapshots and backups, by the name of the volume. */
   volumes: z.record(nameSchema, protectionSchema).optional(),
 };
 

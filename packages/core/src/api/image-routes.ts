@@ -34,6 +34,8 @@ export const imageViewSchema = z.object({
   moment: z.object(momentSchema.shape).optional(),
   /** For an image from the first disk of a VM: the machine that it ran on. `n3xctl vm create` takes its defaults from it. */
   machine: z.object(imageMachineSchema.shape).optional(),
+  /** For an image from a VM: the backup targets that have it. */
+  backups: z.array(z.string()).optional(),
   hosts: z.array(
     z.object({
       host: z.string(),

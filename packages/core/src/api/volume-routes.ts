@@ -298,7 +298,7 @@ export const VOLUME_ROUTES = routeTable('volumes', {
   setVolume: {
     method: 'POST',
     path: '/v1/volumes/:ref/settings',
-    summary: 'Change the replicas or the scheduled snapshots of a volume',
+    summary: 'Change the replicas, the scheduled snapshots or the backups of a volume',
     description: 'Only the named settings change. Null restores the default.',
     access: { action: 'write', resource: 'volume', verb: 'set', anywhere: true },
     params: refParams,

@@ -105,7 +105,9 @@ export function volumeChanges(state: ClusterState, declared: DeclaredVm): Volume
     const wanted = settings.get(name);
     const differs = wanted !== undefined && !same(wanted, real?.protection ?? {});
     if (!grows && !differs) return [];
-    return { name, ...(grows && { sizeMib }), ...(differs && { settings: { ...UNSET, ...wanted } }) };
+    // Only a later command format has this setting.
+    const unset = { ...UNSET, ...(real?.protection?.backup !== undefined && { backup: null }) };
+    return { name, ...(grows && { sizeMib }), ...(differs && { settings: { ...unset, ...wanted } }) };
   });
 }
 

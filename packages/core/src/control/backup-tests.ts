@@ -5,12 +5,12 @@ import { planRestore, restoredSpec, testSpec } from '../machine/backup/draft.ts'
 import { dueTest } from '../machine/backup/follow-up-due.ts';
 import { goodIn } from '../machine/backup/record.ts';
 import { restoreCommand } from '../machine/backup/restore-command.ts';
+import { splitVolumes } from '../machine/backup/save.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
 import type { BackupSchedule } from '../model/backup-schedule.ts';
 import type { Cluster } from '../model/cluster.ts';
 import { copyMib } from '../model/mirror.ts';
-import { vmVolumes } from '../model/vm.ts';
 import { declarationsOf } from '../model/vm-data.ts';
 import { projectOf, qualifiedName } from '../model/vm-name.ts';
 
@@ -32,7 +32,8 @@ export function planTest(
   const name = qualifiedName(projectOf(vm.name), `backup-test-${good.id.slice(0, 8)}`);
   // The VM of an earlier test of this backup may be on its way out.
   if (state.vm(name)?.deleting === true) return undefined;
-  const saved = { ...vm, volumes: vmVolumes(vm).map((one) => ({ ...one, sizeMib: copyMib(one) })) };
+  const { volumes, excluded } = splitVolumes(vm, (one) => good.excluded?.includes(one.name) === true);
+  const saved = { ...vm, excluded, volumes: volumes.map((one) => ({ ...one, sizeMib: copyMib(one) })) };
   const spec = testSpec(restoredSpec(saved, { name }));
   if (spec === undefined) return { ...command, plan: 'n3x cannot take the network from a flake of yours' };
   const plan = planRestore(state, spec, { name, mustStart: true, declared: declarationsOf(vm) }, wallMs);

@@ -81,6 +81,8 @@ function planImage(state: ClusterState, image: Image, away: Away): Decision[] {
   if (gone.length > 0 || failure !== undefined) return gone.map((copy) => unassign(image, copy));
   if (content === undefined) return copies.length > 0 ? [] : oneMore(state, image, needsOf(state, image));
   const sources = sourcesOf(state, image).length;
+  // One host restores a lost template, and the others then fetch it from there.
+  if (copies.length === 0 && image.backups !== undefined) return oneMore(state, image, needsOf(state, image));
   if (sources === 0) return [];
   const needs = needsOf(state, image);
   const needed = [...needs].flatMap(([hostId, wanted]) => {

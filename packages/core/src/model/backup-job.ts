@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { slicesSchema } from './backup-target.ts';
 import { bootIdentitySchema } from './boot.ts';
 import { pinSchema, stateVersionSchema } from './built.ts';
-import { nameSchema } from './names.ts';
+import { annotationsSchema, nameSchema } from './names.ts';
 import { protectionSchema } from './protection.ts';
 import { since } from './since.ts';
 import { consistencySchema } from './snapshot.ts';
@@ -19,6 +19,16 @@ import {
   volumeSizeSchema,
   volumeUidSchema,
 } from './volume.ts';
+
+/** What a backup says about one of its volumes. */
+export const savedVolumeFields = {
+  name: nameSchema,
+  sizeMib: volumeSizeSchema,
+  fsType: fileSystemSchema,
+  madeAs: nameSchema.optional(),
+  /** MiB that were not empty. */
+  dataMib: since(8, 'omit', z.int().min(0).optional()),
+};
 
 const savedFields = {
   name: vmNameSchema,
@@ -41,16 +51,13 @@ const savedFields = {
     .array(z.object({ ...protectionSchema.shape, volume: nameSchema }))
     .max(VOLUMES_MAX)
     .optional(),
-};
-
-/** What a backup says about one of its volumes. */
-export const savedVolumeFields = {
-  name: nameSchema,
-  sizeMib: volumeSizeSchema,
-  fsType: fileSystemSchema,
-  madeAs: nameSchema.optional(),
-  /** MiB that were not empty. */
-  dataMib: since(8, 'omit', z.int().min(0).optional()),
+  /** The volumes that were excluded from the backup, each with its position among all volumes of the VM. */
+  excluded: z
+    .array(z.object({ ...savedVolumeFields, position: z.int().min(0) }))
+    .max(VOLUMES_MAX)
+    .optional(),
+  annotations: annotationsSchema.optional(),
+  protected: z.literal(true).optional(),
 };
 
 /** `vm.json`: everything but the data that a new cluster needs to create the VM again. */
@@ -61,7 +68,7 @@ export const manifestSchema = z.object({
   /** The moment of the data, in ms since 1970. */
   atMs: z.number(),
   consistency: consistencySchema,
-  /** In the order of the spec. */
+  /** Those that it has the data of, in the order of the spec. */
   volumes: z.array(z.object(savedVolumeFields)).max(VOLUMES_MAX),
 });
 /** `vm.json`. */
@@ -69,8 +76,25 @@ export type Manifest = z.infer<typeof manifestSchema>;
 /** The part of `vm.json` from which a restore is planned. */
 export type SavedVm = Pick<
   Manifest,
-  'name' | 'uid' | 'spec' | 'volumes' | 'declared' | 'stateVersion' | 'hardware' | 'identity'
+  | 'name'
+  | 'uid'
+  | 'spec'
+  | 'volumes'
+  | 'declared'
+  | 'stateVersion'
+  | 'hardware'
+  | 'identity'
+  | 'excluded'
+  | 'annotations'
 >;
+
+/** All volumes that a saved VM had, in their order. An excluded one comes back without data. */
+export function allVolumes({ volumes, excluded = [] }: Pick<SavedVm, 'volumes' | 'excluded'>): SavedVm['volumes'] {
+  return excluded.reduce(
+    (all, { position, ...volume }) => all.toSpliced(position, 0, { ...volume, dataMib: 0 }),
+    volumes,
+  );
+}
 
 /** The kinds of settings that a restore can leave out. Most are named after their flag. */
 const LEFT_OUT_RULES = [
@@ -158,10 +182,19 @@ export const backupJobSchema = z.strictObject({
   full: z.literal(true).optional(),
   /** The VM that it creates, and whether that starts once it has its data. */
   creates: z
-    .strictObject({ name: vmNameSchema, uid: z.string(), start: z.boolean(), leftOut: leftOutSchema.optional() })
+    .strictObject({
+      name: vmNameSchema,
+      uid: z.string(),
+      start: z.boolean(),
+      leftOut: leftOutSchema.optional(),
+      /** Set if the VM is protected against deletion once it has its data. */
+      protect: z.literal(true).optional(),
+    })
     .optional(),
   /** In place of `creates`: the existing VM whose data it replaces. */
   replaces: replacesSchema.optional(),
+  /** The uids of the new volumes that stay empty, because they are excluded from backups. */
+  empty: z.array(volumeUidSchema).max(VOLUMES_MAX).optional(),
   /** How often its host has begun it. Each attempt and each slice counts. */
   starts: z.int().min(0),
   /** Bytes of volumes that it has read or written. */

@@ -58,6 +58,16 @@ export type TargetSettings = z.infer<typeof targetSettingsSchema>;
 /** The files that open a target. An absent one does not change. */
 export const targetFilesSchema = targetSettingsSchema.omit({ repository: true }).partial();
 
+/** The fields that name those files. */
+export const TARGET_FILES = targetFilesSchema.keyof().options;
+
+/** The part of a repository's address that says whose login opens it. */
+export function serverOf(repository: string): string {
+  const login = sftpLogin(repository);
+  if (login !== undefined) return `sftp:${login.user ?? ''}@${login.host}:${login.port ?? ''}`;
+  return /^(?:rest|s3):(?:https?:\/\/)?[^/]+/.exec(repository)?.[0] ?? '';
+}
+
 /** The settings with other files. */
 export function withFiles(settings: TargetSettings, files: z.infer<typeof targetFilesSchema>): TargetSettings {
   return { ...settings, ...files, keyFile: files.keyFile ?? settings.keyFile };

@@ -6,6 +6,7 @@ import { isCatalogueRef, localImageName, shownUrl } from './image-names.ts';
 import { nameSchema, nixSystemSchema } from './names.ts';
 import { since } from './since.ts';
 import { momentSchema } from './snapshot.ts';
+import { backupIdSchema, TARGETS_MAX } from './vm-backups.ts';
 import { projectOf, qualifiedName, vmNameSchema } from './vm-name.ts';
 import { snapshotIdSchema, volumeUidSchema } from './volume.ts';
 
@@ -153,6 +154,11 @@ export const imageSchema = z.strictObject({
   moment: momentSchema.optional(),
   /** For an image from the first disk of a VM: the machine that it ran on. */
   machine: imageMachineSchema.optional(),
+  /** For an image from a VM: its backup in each target that has one. From command format 8 on. */
+  backups: z
+    .array(z.strictObject({ target: nameSchema, id: backupIdSchema }))
+    .max(TARGETS_MAX)
+    .optional(),
   /** One per host. A pending image has at most one: the host that makes it. */
   copies: z.array(copySchema),
   createdAtMs: z.number(),

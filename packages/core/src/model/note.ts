@@ -77,6 +77,7 @@ export const NOTE_LEVELS = {
   SeparateData: 'hint',
 
   ImageHasFiles: 'hint',
+  ImageUnsaved: 'hint',
   ImageOfRunningVm: 'hint',
   ImageLacksVolumes: 'warning',
   ImageKeepsIdentity: 'warning',

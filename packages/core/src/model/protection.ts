@@ -1,6 +1,7 @@
-/** How the data of a volume is protected: by replicas on other hosts, and by snapshots on a schedule. */
+/** How the data of a volume is protected: by replicas on other hosts, by snapshots on a schedule, and by backups. */
 import { z } from 'zod';
 import { retentionSchema } from './retention.ts';
+import { since } from './since.ts';
 
 /** Shortest time between two replicas or scheduled snapshots, in seconds. */
 export const INTERVAL_MIN_SECONDS = 5;
@@ -48,6 +49,8 @@ export const protectionSchema = z.strictObject({
   snapshotSeconds: intervalSecondsSchema.optional(),
   /** Which scheduled snapshots are kept. Default: {@link DEFAULT_RETENTION}. */
   retention: retentionSchema.optional(),
+  /** Whether the backups of its VM have its data. Default: true. */
+  backup: z.boolean().optional(),
 });
 /** The settings of one volume. */
 export type Protection = z.infer<typeof protectionSchema>;
@@ -58,9 +61,15 @@ export const protectionChangesSchema = z.strictObject({
   replicas: protectionSchema.shape.replicas.nullable(),
   snapshotSeconds: protectionSchema.shape.snapshotSeconds.nullable(),
   retention: protectionSchema.shape.retention.nullable(),
+  backup: since(8, 'refuse', protectionSchema.shape.backup.nullable()),
 });
 /** Changes of these settings. */
 export type ProtectionChanges = z.infer<typeof protectionChangesSchema>;
 
 /** Scheduled snapshots that are kept unless the user says otherwise. */
 export const DEFAULT_RETENTION = { last: 24 } as const;
+
+/** Whether a volume stays out of the backups of its VM. */
+export function isExcluded({ protection }: { readonly protection?: Protection | undefined }): boolean {
+  return protection?.backup === false;
+}

@@ -46,6 +46,8 @@ export interface Listing {
   readonly stored: readonly Stored[];
   /** In any order. Absent when there are none. */
   readonly states?: readonly SavedState[];
+  /** The backups of images, each with the image's name and id as those of its VM. Absent when there are none. */
+  readonly templates?: readonly Stored[];
   /** One line about what could not be read. With it, `stored` may lack any backup. */
   readonly gap?: string;
 }

@@ -50,6 +50,8 @@ export const vmBackupsSchema = z.strictObject({
         base: snapshotIdSchema.optional(),
         /** A generation in which the VM has the spec and the volumes of this backup. */
         generation: z.int().optional(),
+        /** The volumes that were excluded from it. */
+        excluded: z.array(nameSchema).optional(),
       }),
     )
     .max(TARGETS_MAX),

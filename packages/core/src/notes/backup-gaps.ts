@@ -8,6 +8,7 @@ import type { BackupSchedule } from '../model/backup-schedule.ts';
 import { dataPlacesText, unsavedText } from '../model/data-place-text.ts';
 import { claimedDevices, sharesOf } from '../model/device-uses.ts';
 import type { Note } from '../model/note.ts';
+import { isExcluded } from '../model/protection.ts';
 import { bootOf, type Vm, type VmSpec, vmVolumes } from '../model/vm.ts';
 import { unsavedPlaces } from '../model/vm-data.ts';
 import { projectOf } from '../model/vm-name.ts';
@@ -60,12 +61,37 @@ function gapNotes(copy: string, name: string, volumes: readonly unknown[], gaps:
 export function savedGapNotes(state: ClusterState, vm: Vm, copy: 'backup' | 'export'): Note[] {
   const { name, spec } = vm;
   const cdroms = bootOf(spec.source)?.cdroms.flatMap((ref) => ref ?? []) ?? [];
-  return gapNotes(copy, name, vmVolumes(vm), [
+  const gaps = gapNotes(copy, name, vmVolumes(vm), [
     ...unsavedData(vm),
     ...detachedVolumes(state, vm),
     ...listed('the CD-ROM image', cdroms),
     ...(copy === 'export' && spec.secrets !== undefined ? ['the values of its secrets'] : []),
   ]);
+  const excluded = copy === 'backup' ? vmVolumes(vm).filter(isExcluded) : [];
+  return [...gaps, ...excludedNotes(excluded, (volumes) => `the backup of ${name} excludes ${volumes}`)];
+}
+
+function excludedNotes(volumes: readonly { readonly name: string }[], text: (volumes: string) => string): Note[] {
+  const names = volumes.map(({ name }) => name).join(', ');
+  return names === ''
+    ? []
+    : [{ code: 'BackupLacks', message: text(`the volume${volumes.length > 1 ? 's' : ''} ${names}`) }];
+}
+
+/** For a new or changed VM, whose volumes have just been excluded from its backups. */
+export function exclusionNotes(before: Vm | VmSet | undefined, after: Vm | VmSet | undefined): Note[] {
+  if (after?.kind !== 'vm') return [];
+  const known = before?.kind === 'vm' ? vmVolumes(before).filter(isExcluded) : [];
+  return excludedNotes(
+    vmVolumes(after).filter((one) => isExcluded(one) && !known.some(({ uid }) => uid === one.uid)),
+    (volumes) =>
+      `new backups of ${after.name} exclude ${volumes}: after the loss of its disk or host, no backup brings that data back`,
+  );
+}
+
+/** For a VM that a restore or a test creates. */
+export function emptyVolumeNotes({ excluded = [] }: Manifest): Note[] {
+  return excludedNotes(excluded, (volumes) => `the backup excludes ${volumes}, so the restored VM has no data there`);
 }
 
 /** For a new snapshot of a whole VM, and for the return to one. */
@@ -76,10 +102,10 @@ export function snapshotGapNotes(vm: Vm): Note[] {
 
 /** For a restore, a test or an import. */
 export function restoredGapNotes(
-  { name, spec, volumes, otherDisks: disks }: Manifest,
+  { name, spec, volumes, excluded = [], otherDisks: disks }: Manifest,
   copy: 'backup' | 'export',
 ): Note[] {
-  return gapNotes(copy, name, volumes, outsideVolumes(spec, disks));
+  return gapNotes(copy, name, [...volumes, ...excluded], outsideVolumes(spec, disks));
 }
 
 /** Whether a schedule is meant for a VM, even if it cannot back that VM up yet, or ever. */

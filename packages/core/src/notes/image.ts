@@ -1,6 +1,7 @@
 /** What an image from a VM contains and lacks, and what a VM from such an image needs. */
 import { guestDisks, machineOf } from '../machine/image/from-vm.ts';
 import { imageOf } from '../machine/image/uses.ts';
+import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { isMachineVolume } from '../model/boot-limits.ts';
@@ -40,6 +41,11 @@ export function* imageNotes(state: ClusterState, { name, source, origin, machine
   if (source.type !== 'vm' || vm === undefined || snapshot === undefined) return;
   const message = `the image has every file of the disk, passwords and keys too: whoever may create a VM in the project ${projectOf(name)} can read them`;
   yield { code: 'ImageHasFiles', message };
+  if (state.table('backuptarget').size > 0) {
+    const message = `no backup has the image yet: the next backup of ${vm.name}, or of any VM on a host with the image, stores it`;
+    if (inForce(state, 8)) yield { code: 'ImageUnsaved', message };
+    else yield { code: 'ImageUnsaved', message: 'no backup has the image until all hosts are upgraded' };
+  }
   if (source.snapshot === undefined && !source.quiesce && vm.power === 'running') {
     const message = `${vm.name} runs, so the image has what a power cut would leave: for its latest writes, stop it first or use --quiesce`;
     yield { code: 'ImageOfRunningVm', message };

@@ -7,7 +7,7 @@ import type { Note } from '../model/note.ts';
 import { wantedSpec } from '../model/pending.ts';
 import type { Vm } from '../model/vm.ts';
 import type { VmSet } from '../model/vm-set.ts';
-import { newGapNotes } from './backup-gaps.ts';
+import { exclusionNotes, newGapNotes } from './backup-gaps.ts';
 import { scheduleNotes, targetNotes } from './backups.ts';
 import { followNotes } from './followed.ts';
 import { imageNotes } from './image.ts';
@@ -51,11 +51,13 @@ export function notesOn(
 function notesOfKind(state: ClusterState, before: Declarable | undefined, after: Declarable, rebuild: boolean): Note[] {
   switch (after.kind) {
     case 'vm': {
-      if (before?.kind !== 'vm') return guestNotes(state, undefined, after, rebuild);
+      if (before?.kind !== 'vm')
+        return [...guestNotes(state, undefined, after, rebuild), ...exclusionNotes(undefined, after)];
       const earlier = before.pending === undefined ? before : { ...before, spec: wantedSpec(before) };
       return [
         ...pendingNotes(state, before, after),
         ...guestNotes(state, earlier, afterPending(state, after), rebuild),
+        ...exclusionNotes(before, after),
       ];
     }
     case 'vmset': {

@@ -5,6 +5,7 @@
  */
 import type { Cursor, Manifest } from '../model/backup-job.ts';
 import type { BackupTarget, Slices, StateResult } from '../model/backup-target.ts';
+import type { Image } from '../model/image.ts';
 import type { Snapshot } from '../model/snapshot.ts';
 import type { Listing, Stored } from '../model/stored-backup.ts';
 import type { HostVolume, VmVolume } from '../model/volume.ts';
@@ -31,6 +32,8 @@ export type BackupAction = { readonly job: string } & (
       readonly facts: BackupFacts;
       /** Whether the cluster's state follows the VM. */
       readonly withState?: boolean;
+      /** Images of this host that follow the VM, unless the target has them. */
+      readonly templates?: readonly Image[];
       /** Whether hosts of earlier releases must be able to restore it. */
       readonly isForOldHosts?: true;
       /** An earlier backup, and the snapshot from which it was made. Either may be gone. */
@@ -62,7 +65,7 @@ export type BackupAction = { readonly job: string } & (
     }
   /** With `checks`, it first checks the structure of the repository. */
   | { readonly type: 'list'; readonly target: BackupTarget; readonly checks?: boolean }
-  | { readonly type: 'saveState'; readonly target: BackupTarget }
+  | { readonly type: 'saveState'; readonly target: BackupTarget; readonly templates?: readonly Image[] }
   /** Copy these snapshots of `source`, and then list `target`. Success does not say that they arrived. */
   | {
       readonly type: 'copy';
@@ -92,6 +95,14 @@ export interface BackupResult {
   readonly made?: { readonly id: string; readonly addedBytes: number; readonly hasSteps: boolean };
   /** After `saveState`, and `save` with the state. Its failure does not fail the action. */
   readonly state?: StateResult;
+  /** After an action with templates. `saved` are those that the target has now. Their failure does not fail the action. */
+  readonly templates?: {
+    readonly saved: readonly { readonly image: string; readonly backup: string }[];
+    readonly added: number;
+    /** Whether it may have left steps in the repository. */
+    readonly hasSteps: boolean;
+    readonly failure?: string;
+  };
   /** After a `verify` of one slice. They include that one. */
   readonly slices?: Slices;
   /** After `list` and `copy`. */

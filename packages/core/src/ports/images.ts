@@ -2,6 +2,8 @@
  * The images on one host. Actions are messages: `perform` returns immediately, and the outcome comes back to the loop as
  * an `imageDone` input, after an `imagesObserved` input that shows the effect. Every action is idempotent.
  */
+
+import type { BackupTarget } from '../model/backup-target.ts';
 import type { ImageContent, ImageProgress, ImageRequest, ImageSource } from '../model/image.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { DriverOutcome } from './driver.ts';
@@ -30,6 +32,15 @@ export type ImageAction =
       readonly pool: string;
       readonly content: ImageContent;
       readonly sourceId: NodeId;
+    }
+  /** Read the image from a backup. An interrupted attempt begins again. It becomes whole only with the right digest. */
+  | {
+      readonly type: 'restore';
+      readonly id: string;
+      readonly pool: string;
+      readonly content: ImageContent;
+      readonly target: BackupTarget;
+      readonly backup: string;
     }
   /** Delete the image, whole or not. It first aborts other work on it. Volumes that were made from it stay. */
   | { readonly type: 'drop'; readonly id: string };

@@ -13,7 +13,7 @@ import { restartLimits } from '../model/restart-lease.ts';
 import type { Restarting } from '../model/restarting.ts';
 import type { SnapshotMeta, Term } from '../raft/types.ts';
 import { fitOnto } from './one-host.ts';
-import { adoptTarget, giveUpHosts, type Source } from './total-loss.ts';
+import { adoptTarget, giveUpHosts, imageNotes, type Source } from './total-loss.ts';
 
 /**
  * Distance between the last index of the old cluster and the first index of the successor. If the old cluster did more
@@ -104,6 +104,7 @@ export function renew(state: ClusterState, options: RenewOptions): Renewed {
   // Tokens name the old cluster, and by now anybody could have one.
   for (const token of [...state.table('token').all()]) tx.delete(token);
   const from = totalLoss && { target: adoptTarget(tx, totalLoss.source), state: totalLoss.state };
+  if (totalLoss !== undefined) notes.push(...imageNotes(state));
   tx.put(renewedCluster(state.cluster ?? cluster, from, index, options));
   const what = options.cause === 'restored' ? 'restored from a backup' : 'recovered after the loss of its quorum';
   const without = lost.length === 0 ? '' : `; lost until they join again: ${lost.join(', ')}`;

@@ -68,7 +68,7 @@ t.test('VMs wait for their data, and lose only what one host cannot keep', async
   const { notes, hostId } = lose(state, 'spare', {}, 'tank');
   t.strictSame(checkInvariants(state), []);
   t.strictSame([state.hostCount, activeJobs(state), planSets(state)], [1, [], []]);
-  t.strictSame(state.table('backuptarget').get('vault')?.settings, SOURCE.settings);
+  t.strictSame(state.table('backuptarget').get('vault')?.settings, { repository: '/mnt/r', keyFile: '/key' });
   for (const told of [/hosts n1, n2, n3 /, /snapshots of db/, /update db --host n1/, /update kv --apart app=kv/])
     t.equal(notes.filter((note) => told.test(note)).length, 1, String(told));
   t.equal(state.table('vmset').get('kv')?.revisions[0]?.template.placement.apart, undefined);
@@ -154,4 +154,18 @@ t.test('every state survives the loss of its hosts', async () => {
     }),
     { endOnFailure: true },
   );
+});
+
+t.test('a target keeps its files, and takes a given login only for another server', async (t) => {
+  const own = { repository: 'sftp:me@nas:/r', keyFile: '/run/key', sshKeyFile: '/run/ssh' };
+  const given = { keyFile: '/mnt/usb/key', sshKeyFile: '/mnt/usb/ssh', knownHostsFile: '/mnt/usb/known' };
+  const adopted = (repository: string) => {
+    const cluster = new DataCluster();
+    cluster.run({ type: 'backupTargetAdd', name: 'vault', settings: own });
+    lose(cluster.state, 'spare', { source: { ...SOURCE, settings: { ...given, repository } } });
+    return cluster.state.table('backuptarget').get('vault')?.settings;
+  };
+  t.strictSame(adopted(own.repository), own);
+  t.strictSame(adopted('sftp:me@nas:/moved'), { ...own, repository: 'sftp:me@nas:/moved' });
+  t.strictSame(adopted('sftp:me@friend:/r'), { ...given, repository: 'sftp:me@friend:/r', keyFile: own.keyFile });
 });

@@ -9,15 +9,17 @@ import { endJob } from '../machine/backup/progress.ts';
 import { activeJobs } from '../machine/backup/queue.ts';
 import { backupsOf, putBackups } from '../machine/backup/record.ts';
 import { isOwn, newestFirst } from '../machine/backup/stored.ts';
+import { noteTemplates, savedTemplates } from '../machine/backup/templates.ts';
 import { applyHostRemoved } from '../machine/host/leave.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Transaction } from '../machine/state/transaction.ts';
 import { removeVm } from '../machine/vm/vm.ts';
 import { unsettleVolumes, withVolumes } from '../machine/volume/volumes.ts';
-import type { BackupTarget, TargetSettings } from '../model/backup-target.ts';
+import { type BackupTarget, serverOf, type TargetSettings } from '../model/backup-target.ts';
 import type { Host } from '../model/host.ts';
 import { canTakeOver } from '../model/mirror.ts';
 import { withoutMove } from '../model/move.ts';
+import { isExcluded } from '../model/protection.ts';
 import type { Stored } from '../model/stored-backup.ts';
 import { type Vm, vmVolumes, withoutProcess } from '../model/vm.ts';
 import { TARGETS_MAX } from '../model/vm-backups.ts';
@@ -134,14 +136,16 @@ export function giveUpHosts(tx: Transaction, spare: Spare): string[] {
   // The work that a host was cordoned for has ended with the cluster.
   for (const { cordonedSinceMs: _, drain: __, ...host } of [...state.hosts()]) tx.put(host);
   const hosts = [...state.hosts()].filter(({ id }) => id !== spare.id);
-  const images = [...state.table('image').all()].filter(({ copies }) => !copies.some((one) => one.hostId === spare.id));
+  const excluded = vms.flatMap((vm) =>
+    vmVolumes(vm).flatMap((one) => (isExcluded(one) && hasLost(spare, one) ? `${vm.name}/${one.name}` : [])),
+  );
   const names = (objects: readonly { readonly name: string }[]) => objects.map(({ name }) => name);
   removeHosts(tx, spare, hosts);
   return [
     ...noteOn(names(hosts), (list) => `the hosts ${list} are given up: a reinstalled one joins with a new token`),
     ...noteOn(loseDetached(tx, spare), (list) => `no backup has the detached volumes ${list}`),
+    ...noteOn(excluded, (list) => `the volumes ${list} are excluded from backups, and come back empty`),
     ...noteOn(loseSnapshots(tx, spare), (list) => `no backup has the snapshots of ${list}`),
-    ...noteOn(names(images), (list) => `no backup has the images ${list}: add them again before you create VMs`),
     ...noteOn(
       names(vms.filter(leavesDataBehind)),
       (list) => `no backup has the disks that the Nix code of ${list} declares`,
@@ -157,6 +161,7 @@ export interface Source {
   /** Tells a repository that has moved to another address. */
   readonly recipient: string;
   readonly stored: readonly Stored[];
+  readonly templates?: readonly Stored[] | undefined;
 }
 
 function targetFor(state: ClusterState, { settings, recipient }: Source): BackupTarget | undefined {
@@ -178,6 +183,25 @@ function noteLastBackups(tx: Transaction, target: string, stored: readonly Store
   }
 }
 
+/** The given files are only on the spare, so a target keeps its own. Only another server needs the given login. */
+function adoptedSettings({ settings: own }: BackupTarget, given: TargetSettings): TargetSettings {
+  const { repository } = given;
+  return serverOf(own.repository) === serverOf(repository)
+    ? { ...own, repository }
+    : { ...given, keyFile: own.keyFile };
+}
+
+/** Notes on the images that only the lost hosts had. Call this after {@link adoptTarget}. */
+export function imageNotes(state: ClusterState): string[] {
+  const lost = [...state.table('image').all()].filter(({ copies }) => !copies.some(({ hostId }) => state.host(hostId)));
+  const names = (isSaved: boolean) =>
+    lost.flatMap(({ name, backups }) => (isSaved === (backups !== undefined) ? name : []));
+  return [
+    ...noteOn(names(true), (list) => `the templates ${list} come back from their backups`),
+    ...noteOn(names(false), (list) => `no backup has the images ${list}: add them again before you create VMs`),
+  ];
+}
+
 /** Points the target of this repository to where the spare reaches it, or adds one. Returns its name. */
 export function adoptTarget(tx: Transaction, source: Source): string {
   const name = `restored-${(tx.state.cluster?.recoveries?.length ?? 0) + 1}`;
@@ -190,7 +214,9 @@ export function adoptTarget(tx: Transaction, source: Source): string {
   };
   // No target has a state of the new cluster yet.
   for (const { state: _, ...target } of [...tx.state.table('backuptarget').all()]) tx.put(target);
-  const target = tx.put({ ...(targetFor(tx.state, source) ?? added), settings: source.settings }).name;
+  const known = targetFor(tx.state, source) ?? added;
+  const target = tx.put({ ...known, settings: adoptedSettings(known, source.settings) }).name;
+  noteTemplates(tx, target, savedTemplates(tx.state, source.templates ?? []));
   noteLastBackups(tx, target, source.stored);
   return target;
 }

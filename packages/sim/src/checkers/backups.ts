@@ -13,6 +13,7 @@ import { snapshotIndex } from '@n3x/core/model/snapshot';
 import type { Stored } from '@n3x/core/model/stored-backup';
 import type { Vm } from '@n3x/core/model/vm';
 import { shortId } from '@n3x/core/model/vm-backups';
+import type { VmVolume } from '@n3x/core/model/volume';
 import type { BackupAction, BackupOutcome } from '@n3x/core/ports/backups';
 import {
   type ObservedHost,
@@ -34,6 +35,12 @@ export const BACKUP_THERE = rule('S7 backup-there', {
   promise: 'The backup that the log calls good is whole in its target, with the data of its snapshot.',
   broken:
     'It is missing or has other data. Look at the jobs that deleted from that target, and at the base of the backup.',
+  shows: ['clients', 'applies'],
+});
+
+export const BACKUP_VOLUMES = rule('S7 backup-volumes', {
+  summary: 'a backup has exactly the volumes that are not excluded, and names the others',
+  broken: 'It lacks a volume, or has an excluded one. Look at the settings of the volumes when its job was created.',
   shows: ['clients', 'applies'],
 });
 
@@ -96,6 +103,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     snapshotsRenewed: 0,
     slicesRead: 0,
     stepsKept: 0,
+    volumesExcluded: 0,
     restoresBesideOthers: 0,
   };
   readonly long = new LongBackups(this.counts);
@@ -205,6 +213,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   #job(state: ClusterState, job: BackupJob): void {
     const { name, type, backup } = job;
     if (!this.#asked.has(name)) {
+      if (job.saved !== undefined) this.#checkVolumes(state, job, state.vm(job.saved.name)?.volumes ?? []);
       const stateIndex = job.source === undefined ? 0 : newestStateIn(this.#repository(job.source));
       this.#asked.set(name, {
         job,
@@ -223,6 +232,22 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
         snapshot.parts.map(({ uid }) => uid),
       );
     if (!isActive(job)) this.#ended(state, job);
+  }
+
+  #checkVolumes(
+    state: ClusterState,
+    { name, type, snapshot = '', saved }: BackupJob,
+    volumes: readonly VmVolume[],
+  ): void {
+    const namesOf = (some: readonly { readonly name: string }[] = []): string => some.map((one) => one.name).join();
+    const excluded = volumes.filter(({ protection }) => type === 'backup' && protection?.backup === false);
+    const has = namesOf(state.table('snapshot').get(snapshot)?.parts);
+    if (
+      has !== namesOf(volumes.filter((one) => !excluded.includes(one))) ||
+      namesOf(saved?.excluded) !== namesOf(excluded)
+    )
+      throw new Violation(BACKUP_VOLUMES, `job ${name} saves [${has}] of [${namesOf(volumes)}]`);
+    if (excluded.length > 0) this.counts.volumesExcluded += 1;
   }
 
   #ended(state: ClusterState, job: BackupJob): void {

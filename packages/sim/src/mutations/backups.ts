@@ -185,6 +185,10 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     find: "if (phase === 'running') return succeeded(",
     replace: "if (phase !== 'failed') return succeeded(",
   }),
+  bug('excluded-volume-saved', 'the snapshot of a backup has the excluded volumes too', BACKUPS, {
+    find: 'const subject = { vm, ...(excluded.length > 0 && { volumes }) };',
+    replace: 'const subject = { vm };',
+  }),
   bug('failed-copy-untold', 'a failed copy is no warning', BACKUPS, {
     find: "return failed && { code: 'BackupCopyFailed',",
     replace: "return undefined && { code: 'BackupCopyFailed',",

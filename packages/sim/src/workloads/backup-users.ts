@@ -40,7 +40,11 @@ const own = ({ state, repository }: View): Stored[] =>
 const named = ({ id, target, vm }: Stored) => ({ target, backup: id, vm });
 
 const save: Wish = ({ state, repository, pick, random }) => {
-  const name = pick([...state.vms()])?.name ?? 'db-0';
+  const { name = 'db-0', volumes = [] } = pick([...state.vms()]) ?? {};
+  // Now and then, a user changes whether the second volume is saved.
+  const [, second] = volumes;
+  if (second !== undefined && inForce(state, 8) && random.below(3) === 0)
+    return { type: 'volumeSet', uid: second.uid, changes: { backup: second.protection?.backup === false } };
   if (random.below(4) === 0) return { type: 'backupExport', name };
   return { type: 'backupNow', name, target: repository.name, ...(random.below(4) === 0 ? { full: true } : {}) };
 };
@@ -60,7 +64,10 @@ function create(view: View, volumes: Manifest['volumes'], of: Stored | undefined
   const spec = vmSpecSchema.parse({ vcpu: 1, memoryMib: 64, source, ...(hasMirrors && { failover: 'restart' }) });
   const after = pick(of === undefined ? (['start', 'stay'] as const) : (['start', 'stay', 'test'] as const)) ?? 'start';
   const uid = `b${random.below(2 ** 30)}`;
-  return { type: 'backupRestore', name, uid, spec, on: anyHost(view), labels: [], after, ...(of && { of: named(of) }) };
+  // Such a VM has its data on a host, but no assignment.
+  const isParked = after === 'stay' && !hasMirrors && inForce(state, 8);
+  const asked = { name, uid, spec, on: anyHost(view), labels: [], after, ...(of && { of: named(of) }) };
+  return { type: 'backupRestore', ...asked, ...(isParked && { dataOnly: true }) };
 }
 
 const restore: Wish = (view) => {

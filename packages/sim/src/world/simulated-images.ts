@@ -141,6 +141,7 @@ export class SimulatedImages {
         isThere && !source.volumes.failure && imageFor(source.loop.state, reader.id, action.id) !== undefined;
       return (sends && this.of(source).get(action.id)?.content) || refusal('CopyRefused', 'the source sends nothing');
     }
+    if (action.type === 'restore') return refusal('DownloadFailed', 'simulated targets keep no templates');
     const { source } = action;
     if (source.type === 'snapshot' && !reader.volumes.visible.snapshots.get(source.snapshot)?.volumes.has(source.uid))
       return refusal('VolumeMissing', 'its snapshot is not here');

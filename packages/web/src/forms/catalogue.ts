@@ -13,7 +13,16 @@ export { changeRole, createUser } from './users.ts';
 export { switchAvailability } from './vm/availability.ts';
 export { cloneVm, makeTemplate, renameVm } from './vm/clone.ts';
 export { createVm } from './vm/create.ts';
-export { addDisk, attachDisk, detachDisk, editDisk, growVolume, moveDisk, replacePeer } from './vm/disks.ts';
+export {
+  addDisk,
+  attachDisk,
+  detachDisk,
+  diskBackups,
+  editDisk,
+  growVolume,
+  moveDisk,
+  replacePeer,
+} from './vm/disks.ts';
 export { changeCdroms, editPart, editVm, type Part } from './vm/edit.ts';
 export { editCard, editPort, editShare, type List, passDevice, removeItem, reserveAddress } from './vm/lists.ts';
 export { editNotes, migrate, restoreSnapshot, snapshot } from './vm/verbs.ts';

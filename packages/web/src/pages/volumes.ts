@@ -49,7 +49,8 @@ function note(volume: VolumeView): View {
   if (replaced !== undefined && moveFailure === null) {
     return [`replaced by a ${replaced.by}; has the writes of ${replaced.vm} since `, age(replaced.afterMs, ' ago')];
   }
-  return moveFailure ?? (copiedFrom ? `${copiedFrom} still has the old copy` : formerVm && `belonged to ${formerVm}`);
+  const usual = formerVm ? `belonged to ${formerVm}` : volume.protection?.backup === false && 'excluded from backups';
+  return moveFailure ?? (copiedFrom ? `${copiedFrom} still has the old copy` : usual);
 }
 
 /** A volume has replicas or a mirror, but never both. */

@@ -4,6 +4,7 @@ import {
   isLastGood,
   isOfLivingProject,
   isOwn,
+  madeBy,
   meantByName,
   newestFirst,
   underLastNames,
@@ -113,8 +114,13 @@ export interface Chosen {
   readonly target?: string | undefined;
 }
 
+/** A backup, and the schedules of this cluster that have made backups under the name of its VM. */
+interface Found extends Stored {
+  readonly schedules: string[];
+}
+
 /** The backup with this id, or the newest one of this VM. The caller needs `action` in the backup's project. */
-export async function findBackup(call: AnyCall, action: string, { backup, project, target }: Chosen): Promise<Stored> {
+export async function findBackup(call: AnyCall, action: string, { backup, project, target }: Chosen): Promise<Found> {
   const vm = backup.includes('.')
     ? backup.replace(/^default\./, '')
     : qualifiedName(project ?? DEFAULT_PROJECT, backup);
@@ -147,5 +153,8 @@ export async function findBackup(call: AnyCall, action: string, { backup, projec
     throw new N3xError('N3X_NOT_FOUND', message);
   }
   call.caller.require({ action, name: chosen.vm, project: projectOf(chosen.vm) });
-  return chosen;
+  const state = call.stateNow();
+  const related = found.filter((one) => one.vm === chosen.vm && isOwn(state, one));
+  const schedules = [...state.table('backupschedule').all()].filter((one) => madeBy(one, related).length > 0);
+  return { ...chosen, schedules: schedules.map(({ name }) => name) };
 }

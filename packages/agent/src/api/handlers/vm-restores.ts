@@ -25,7 +25,7 @@ import { takenText } from '@n3x/core/machine/backup/read';
 import { restoreCommand } from '@n3x/core/machine/backup/restore-command';
 import { restoredMachine } from '@n3x/core/machine/backup/restored-vm';
 import { inForce } from '@n3x/core/machine/in-force';
-import { isActive, type Manifest } from '@n3x/core/model/backup-job';
+import { allVolumes, isActive, type Manifest } from '@n3x/core/model/backup-job';
 import { formatRetention } from '@n3x/core/model/retention';
 import { PRIVILEGED } from '@n3x/core/model/role';
 import type { Stored } from '@n3x/core/model/stored-backup';
@@ -33,7 +33,7 @@ import type { VmSpec } from '@n3x/core/model/vm';
 import { shortId } from '@n3x/core/model/vm-backups';
 import { projectOf, qualifiedName } from '@n3x/core/model/vm-name';
 import { SET_LABEL } from '@n3x/core/model/vm-set';
-import { restoredGapNotes } from '@n3x/core/notes/backup-gaps';
+import { emptyVolumeNotes, restoredGapNotes } from '@n3x/core/notes/backup-gaps';
 import { specNotes } from '@n3x/core/notes/spec';
 import { copyNotes } from '@n3x/core/notes/successors';
 import { parseManifest } from '../../backups/archive.ts';
@@ -79,13 +79,14 @@ function setNotes({ labels }: VmSpec): string[] {
 }
 
 /** Replicas and scheduled snapshots take room, and need rights of their own. So the user turns them on again. */
-function protectionNotes(vm: string, { protections = [] }: Manifest): string[] {
-  return protections.flatMap(({ volume, replicateSeconds, replicas, snapshotSeconds, retention }) => {
+function protectionNotes(vm: string, { protections = [], excluded }: Manifest): string[] {
+  return protections.flatMap(({ volume, replicateSeconds, replicas, snapshotSeconds, retention, backup }) => {
     const settings = [
       replicateSeconds !== undefined && `replicate=${replicateSeconds === 0 ? 'off' : `${replicateSeconds}s`}`,
       replicas && `replicas=${replicas}`,
       snapshotSeconds && `snapshots=${snapshotSeconds}s`,
       retention && `keep=${formatRetention(retention)}`,
+      backup === false && !excluded?.some(({ name }) => name === volume) && '--no-backup',
     ].filter(Boolean);
     const command = `n3xctl volume set ${vm}/${volume} ${settings.join(' ')}`;
     return settings.length === 0
@@ -94,13 +95,22 @@ function protectionNotes(vm: string, { protections = [] }: Manifest): string[] {
   });
 }
 
+/** Whether a VM gets its protection against deletion back, or a note on how it would. A copy gets none. */
+function protectionOf(call: RestoreCall, manifest: Manifest, name: string, after: string): boolean | string {
+  const state = call.stateNow();
+  if (manifest.protected !== true || after === 'test' || state.vm(manifest.name) !== undefined) return false;
+  const isAllowed = call.caller.allows({ action: 'vm.protect', name, project: projectOf(name) });
+  if (name === manifest.name && isAllowed && inForce(state, 8)) return true;
+  return `${manifest.name} was protected against deletion. For that, run \`n3xctl vm protect ${name}\``;
+}
+
 /** Checks all that the new VM needs, and only then creates it with its job. */
 async function create(
   call: RestoreCall,
   manifest: Manifest,
   wanted: VmSpec,
   choices: RestoreChoices,
-  { of, after }: Pick<BackupCommand<'backupRestore'>, 'after' | 'of'>,
+  { of, after, schedules }: Pick<BackupCommand<'backupRestore'>, 'after' | 'of' | 'schedules'>,
 ): Promise<RouteResult<'restoreBackup'>> {
   const { name } = choices;
   const state = await call.stateFor('linearizable');
@@ -118,8 +128,8 @@ async function create(
     const because = 'The host would mount a file system from this file';
     call.caller.require({ action: PRIVILEGED, project: projectOf(name), name, because });
   }
-  const isMeasured = inForce(state, 8) && manifest.volumes.some(({ dataMib }) => dataMib !== undefined);
-  const dataMib = isMeasured ? manifest.volumes.map((one) => one.dataMib ?? one.sizeMib) : undefined;
+  const isMeasured = inForce(state, 8) && allVolumes(manifest).some(({ dataMib }) => dataMib !== undefined);
+  const dataMib = isMeasured ? allVolumes(manifest).map((one) => one.dataMib ?? one.sizeMib) : undefined;
   const plan = await planFor(call, wanted, { ...choices, declared, dataMib }, of?.vm === name);
   if (plan.dataMib !== undefined) {
     const because = 'Only the data of its volumes fits, so they would overcommit a pool';
@@ -129,13 +139,20 @@ async function create(
   // The rights are those for creating the VM as it will be.
   for (const need of specNeeds(call.stateNow(), name, spec)) call.caller.require(need);
   const machine = restoredMachine(manifest, host);
-  const command = restoreCommand(manifest, plan, { name, uid: randomUUID(), after, of });
+  const protect = protectionOf(call, manifest, name, after);
+  const command = {
+    ...restoreCommand(manifest, plan, { name, uid: randomUUID(), after, of }),
+    ...(protect === true && { protect }),
+    ...(schedules?.length && { schedules }),
+  };
   const notes = [
     ...leftOut.map(({ message }) => message),
     ...(machine?.notes ?? []),
     ...(after === 'test' ? [] : thinNotes(state, plan)),
     ...(after === 'test' ? [] : identityNotes(state, manifest.name, name, spec)),
     ...restoredGapNotes(manifest, of === undefined ? 'export' : 'backup').map(({ message }) => message),
+    ...emptyVolumeNotes(manifest).map(({ message }) => message),
+    ...(typeof protect === 'string' ? [protect] : []),
     ...setNotes(wanted),
     ...(after === 'test' || !call.caller.sees('vm', manifest.name)
       ? []
@@ -204,7 +221,7 @@ async function restoreBackup(call: Call<'restoreBackup'>): Promise<RouteResult<'
   const manifest = await manifestOf(call, backup);
   if (inPlace) return await restoreInPlace(call, backup, manifest);
   const choices = { name: as ?? backup.vm, host, pool, strict };
-  const rest = { of: storedAs(backup), after: start ? 'start' : 'stay' } as const;
+  const rest = { of: storedAs(backup), after: start ? 'start' : 'stay', schedules: backup.schedules } as const;
   return await create(call, manifest, restoredSpec(manifest, choices), choices, rest);
 }
 

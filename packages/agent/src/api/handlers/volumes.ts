@@ -14,6 +14,7 @@ import { type Note, noteFields } from '@n3x/core/model/note';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm';
 import { projectOf } from '@n3x/core/model/vm-name';
 import { tooSmall } from '@n3x/core/model/volume';
+import { exclusionNotes } from '@n3x/core/notes/backup-gaps';
 import { poolMoveNotes } from '@n3x/core/notes/pool-move';
 import { endedSince } from '@n3x/core/notes/protections';
 import { resolvedNotes, takenVolumeNotes } from '@n3x/core/notes/taken-volume';
@@ -175,14 +176,16 @@ async function growVolume(call: Call<'growVolume'>): Promise<RouteResult<'growVo
 /** `POST /v1/volumes/:ref/settings` */
 async function setVolume(call: Call<'setVolume'>): Promise<RouteResult<'setVolume'>> {
   const uid = await uidOf(call, call.params.ref);
+  const before = volumeOf(call.stateNow(), uid)?.vm;
   const result = await call.command({ type: 'volumeSet', uid, changes: call.body });
   const state = await call.stateAt(result.index);
   const answer = changedVolume(state, uid, result);
   const vm = volumeOf(state, uid)?.vm;
+  const notes = exclusionNotes(before, vm);
   const problem = replicaProblem(state, vm);
-  if (problem === undefined || answer.volume?.replicas === undefined) return answer;
+  if (problem === undefined || answer.volume?.replicas === undefined) return { ...answer, ...noteFields(notes) };
   const volume = { ...answer.volume, replicas: { ...answer.volume.replicas, problem } };
-  return { ...answer, volume, ...noteFields(replicaNotes(state, vm)) };
+  return { ...answer, volume, ...noteFields([...notes, ...replicaNotes(state, vm)]) };
 }
 
 /** The leader has not chosen hosts for new settings yet, so this tells what it will find. Undefined without replicas. */

@@ -16,7 +16,7 @@ import { follow } from '../../wait/poll.ts';
 
 /** Default time limits in ms: of a request that reads a repository, and of a job. */
 const REPOSITORY_MS = 180_000;
-const JOB_MS = 72 * 3_600_000;
+export const JOB_MS = 72 * 3_600_000;
 
 /** Limits for a request that reads a repository. One host gets all the time, because another would be as slow. */
 export function repositoryLimits(context: Context): { readonly deadline: Deadline; readonly pinned: true } {

@@ -3,6 +3,7 @@ import type { HostView, VmView } from '@n3x/core/api/schemas';
 import type { BackupView, JobView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { poolFailure } from '@n3x/core/model/pool';
+import { isExcluded } from '@n3x/core/model/protection';
 import { idsOf } from '@n3x/core/model/stored-backup';
 import { madeAt } from '@n3x/core/model/volume';
 import type { Context } from '../../invocation/context.ts';
@@ -44,7 +45,10 @@ function withoutHosts({ name, phase, status, assignment, volumes = [] }: VmView)
 
 function ofVolumes({ name, volumes = [], replication, status }: VmView, hosts: readonly HostView[]): Data {
   const inPlace = `\`n3xctl backup restore ${name} --in-place\``;
-  const placed = volumes.map((volume) => ({ ...volume, host: hosts.find(({ id }) => id === volume.place?.hostId) }));
+  // A restore leaves an excluded volume alone, unless its host is gone.
+  const placed = volumes
+    .map((volume) => ({ ...volume, host: hosts.find(({ id }) => id === volume.place?.hostId) }))
+    .filter((one) => !isExcluded(one) || one.host?.reachable !== true);
   const away = placed.find(({ host }) => host?.reachable === false)?.host?.name;
   if (away !== undefined)
     return conflict(
@@ -61,7 +65,7 @@ function ofVolumes({ name, volumes = [], replication, status }: VmView, hosts: r
       ? conflict(`no host has reported its volume ${unseen.name} yet: repeat this, or run ${inPlace}`)
       : 'there';
   }
-  if (lost.length < volumes.length)
+  if (lost.length < placed.length)
     return conflict(
       `only ${lost.map((one) => one.name).join(', ')} of its volumes is lost: ${inPlace} replaces them all`,
     );

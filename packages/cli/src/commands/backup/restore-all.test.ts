@@ -280,6 +280,7 @@ t.test('cluster restore brings back no deleted VM, and fails for each VM that st
   lab.api
     .on('restoreCluster', () => ({ clusterName: 'home', target: 'vault', notes: [] }))
     .on('getCluster', () => ({ ...status, cluster: { ...status.cluster, recoveries } }))
+    .on('listImages', () => ({ ...INDEX, items: [] }))
     .on('listHosts', () => ({ ...INDEX, items: [makeHost({ id: 1 })] }));
   const { code, stderr } = await runCli([
     '--socket',

@@ -187,9 +187,13 @@ export async function restoreChosen(
 }
 
 /** Prints the failures, and throws their highest exit code. Does nothing without any. */
-export function endWithFailures(context: Context, items: readonly Restored[], further?: N3xError): void {
+export function endWithFailures(
+  context: Context,
+  items: readonly Restored[],
+  ...further: (N3xError | undefined)[]
+): void {
   const failures = items.flatMap(({ vm, error }) => (error ? { ...error, message: `${vm}: ${error.message}` } : []));
-  if (further !== undefined) failures.push(reportOf(further));
+  for (const error of further) if (error !== undefined) failures.push(reportOf(error));
   if (!context.structured) for (const { message } of failures) context.note(`n3xctl: ${message}`);
   if (failures.length > 0) throw new ExitWith(failures.reduce((highest, one) => Math.max(highest, one.exitCode), 0));
 }

@@ -1,6 +1,7 @@
 /** `cluster restore`: first the state, then the data of the VMs. A second run does what is left. */
 import { resolve } from 'node:path';
 import type { ClusterRestoreView } from '@n3x/core/api/cluster-restore';
+import type { ImageView } from '@n3x/core/api/image-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { BackupView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -11,9 +12,10 @@ import type { Context } from '../../invocation/context.ts';
 import { type Restored, restoreSummary } from '../../output/restore-text.ts';
 import { warningText } from '../../output/warning-text.ts';
 import { formatTime } from '../../sdk/texts/age.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 import { follow } from '../../wait/poll.ts';
 import type { Flags, TargetFiles } from './flags.ts';
-import { repositoryLimits } from './jobs.ts';
+import { JOB_MS, repositoryLimits } from './jobs.ts';
 import { ownBackup } from './present-data.ts';
 import { endWithFailures, restoreChosen } from './restore-all.ts';
 import { lastOfEach } from './restore-choice.ts';
@@ -116,6 +118,23 @@ async function restoreVms(
   return { items, withoutBackup: vms.filter((vm) => lacksData(vm) && !names.has(vm.name)).map(({ name }) => name) };
 }
 
+/** Waits for the templates, which a host restores by itself. Returns an error for those that it cannot restore now. */
+async function awaitTemplates(context: Context): Promise<N3xError | undefined> {
+  const endMs = performance.now() + REPORT_MS;
+  const check = async () => {
+    const { items } = await context.call('listImages');
+    const lost = items.filter(({ backups, hosts }) => backups?.length && !hosts.some((one) => one.isWhole));
+    const isComing = ({ hosts }: ImageView) =>
+      hosts.length === 0 ? performance.now() < endMs : hosts.some(({ problem }) => problem === null);
+    return lost.some(isComing) ? undefined : lost;
+  };
+  const waitStatus = () => ({ what: 'the templates', show: 'n3xctl image list -A' });
+  const lost = await follow(context, context.deadline(JOB_MS), waitStatus, check);
+  const texts = lost.map(({ name, hosts }) => `${name} (${printable(hosts[0]?.problem ?? 'no host has room for it')})`);
+  const message = `n3x keeps trying to restore the templates ${firstFew(texts, NAMED_MAX)}: see \`n3xctl image list -A\``;
+  return lost.length === 0 ? undefined : new N3xError(ERROR_CODES.driver, message);
+}
+
 /** Names the VMs that do not fit, and whatever else needs a person. */
 async function showWarnings(context: Context): Promise<void> {
   await settledVms(context, 'a host for each VM', ({ status }) => status.reason === 'StartRequested');
@@ -136,9 +155,16 @@ export async function restoreCluster(context: Context, _: readonly string[], fla
   const { items, withoutBackup } = await restoreVms(context, view.target, flags);
   const table = () => (items.length === 0 ? '' : restoreSummary(items, context.paint, Date.now()));
   await context.show({ ...view, items, withoutBackup }, { names, text: () => stateText(view, flags) + table() });
-  if (flags.wait !== false && !flags.dryRun) await showWarnings(context);
+  const waits = flags.wait !== false && !flags.dryRun;
+  const ofTemplates = waits ? await awaitTemplates(context) : undefined;
+  if (waits) await showWarnings(context);
   const [first] = withoutBackup;
   const ways = `restore from another target with \`n3xctl backup restore ${first} --in-place --target TARGET\`, or give the data up with \`n3xctl vm recreate-volumes ${first}\` and start it`;
   const lost = `target ${view.target} has no backup of ${firstFew(withoutBackup, NAMED_MAX)}: ${ways}`;
-  endWithFailures(context, items, first === undefined ? undefined : new N3xError(ERROR_CODES.notFound, lost));
+  endWithFailures(
+    context,
+    items,
+    first === undefined ? undefined : new N3xError(ERROR_CODES.notFound, lost),
+    ofTemplates,
+  );
 }

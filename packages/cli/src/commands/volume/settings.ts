@@ -1,9 +1,12 @@
 /** The verbs that change the size and the protection of a volume, and show what its pool can do. */
 import type { HostUsage } from '@n3x/core/api/usage-routes';
+import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { N3xError } from '@n3x/core/base/errors';
+import { isExcluded } from '@n3x/core/model/protection';
 import type { Context } from '../../invocation/context.ts';
 import { type PoolRow, poolTable } from '../../output/pool-text.ts';
 import { planText, scheduleText } from '../../output/replica-text.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseProtection } from '../../sdk/requests/protection.ts';
 import { parseSize } from '../../sdk/requests/volume.ts';
 import { formatMemory } from '../../sdk/texts/memory.ts';
@@ -36,9 +39,16 @@ export async function grow(
 }
 
 /** `volume set VOLUME KEY=VALUE...`. */
-export async function set(context: Context, [ref = '', ...settings]: readonly string[]): Promise<void> {
+export async function set(
+  context: Context,
+  [ref = '', ...given]: readonly string[],
+  { backup }: { readonly backup?: boolean },
+): Promise<void> {
   context.refuseStale();
+  const settings = backup === undefined ? given : [...given, `backup=${backup}`];
+  if (settings.length === 0) throw new UsageError('name a setting, such as snapshots=1h or --no-backup');
   const body = parseProtection(settings);
+  const excluded = (one: VolumeView | null) => (one && isExcluded(one) ? '; excluded from backups' : '');
   const answer = await context.call('setVolume', { params: { ref }, body });
   const { volume, changed } = answer;
   const uid = volume?.uid ?? ref;
@@ -46,7 +56,7 @@ export async function set(context: Context, [ref = '', ...settings]: readonly st
   const now = `replicas: ${planText(volume?.replicas)}; snapshots: ${(volume && scheduleText(volume)) ?? 'off'}`;
   await context.show(answer, {
     names: [uid],
-    text: () => `volume ${uid}: ${changed ? 'changed' : 'unchanged'} (${now})\n`,
+    text: () => `volume ${uid}: ${changed ? 'changed' : 'unchanged'} (${now}${excluded(volume)})\n`,
   });
 }
 

@@ -123,11 +123,12 @@ function addSettings(add: AddVerb): void {
     .argument('<size>', 'the new size, or +SIZE to add that much');
   add({
     name: 'set',
-    description: 'change the replicas or the scheduled snapshots of a volume',
+    description: 'change the replicas, the scheduled snapshots or the backups of a volume',
     examples: [
       'n3xctl volume set web-data replicate=5m replicas=1',
       'n3xctl volume set web-data snapshots=1h keep=24h,7d',
       'n3xctl volume set web-data replicate=off snapshots=off',
+      'n3xctl volume set web-data --no-backup',
     ],
     notes: `Settings:
   replicate=DURATION|off   time between two replicas on other hosts (default: as its pool)
@@ -135,11 +136,14 @@ function addSettings(add: AddVerb): void {
   snapshots=DURATION|off   time between two scheduled snapshots (default: off)
   keep=RULES               scheduled snapshots to keep (default: 24). 3,24h,7d,4w,12m,2y keeps the newest 3,
                            and one each of the last 24 hours, 7 days, 4 weeks, 12 months and 2 years
+  backup=on|off            the same as --backup and --no-backup
 The value "default" removes a setting. A replica always has all volumes of the VM.`,
     load: async () => (await import('./settings.ts')).set,
   })
     .argument(...VOLUME)
-    .argument('<setting...>', 'KEY=VALUE');
+    .argument('[setting...]', 'KEY=VALUE')
+    .option('--backup', 'include it in the backups of its VM (default)')
+    .option('--no-backup', 'exclude it from the backups of its VM');
 }
 
 function addPools(add: AddVerb): void {

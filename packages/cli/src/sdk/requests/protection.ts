@@ -20,6 +20,12 @@ function parseKeep(text: string): ProtectionChanges {
   throw new UsageError(`keep: "${text}" does not work: ${parsed.reason}`);
 }
 
+function parseBackup(text: string): ProtectionChanges {
+  if (isOff(text) || ['no', 'false'].includes(text)) return { backup: false };
+  if (['on', '1', 'yes', 'true', 'default'].includes(text)) return { backup: null };
+  throw new UsageError(`backup: "${text}" does not work: write on or off`);
+}
+
 const isOff = (text: string): boolean => ['off', 'none', '0'].includes(text);
 
 /** What can be set, with the reader of its value. */
@@ -40,9 +46,10 @@ export const SETTINGS = new Map<string, (text: string) => ProtectionChanges>([
     (text) => ({ snapshotSeconds: text === 'default' || isOff(text) ? null : parseInterval('snapshots', text) }),
   ],
   ['keep', parseKeep],
+  ['backup', parseBackup],
 ]);
 
-/** Reads `replicate=`, `replicas=`, `snapshots=` and `keep=`. Throws `UsageError`. */
+/** Reads `replicate=`, `replicas=`, `snapshots=`, `keep=` and `backup=`. Throws `UsageError`. */
 export function parseProtection(texts: readonly string[]): ProtectionChanges {
   const changes: ProtectionChanges = {};
   const seen = new Set<string>();

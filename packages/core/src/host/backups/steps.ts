@@ -8,6 +8,7 @@ import { exchangeOf } from '../../machine/backup/in-place.ts';
 import { awaitedVm } from '../../machine/backup/lost-snapshot.ts';
 import { expiredStates, savesState } from '../../machine/backup/saved-states.ts';
 import { expired, isOwn, madeBy, vanished } from '../../machine/backup/stored.ts';
+import { expiredTemplates, templatesFor } from '../../machine/backup/templates.ts';
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { BackupJob, Manifest, Replaces } from '../../model/backup-job.ts';
@@ -113,6 +114,23 @@ function noteOf(snapshot: Snapshot | undefined): string {
   return snapshot?.moment?.note === undefined ? '' : `; ${snapshot.moment.note}`;
 }
 
+/** The end of a job, with what its last action has done about templates. Their names may be of other projects. */
+function withTemplates(end: End, { templates }: BackupResult = {}): End {
+  if (templates === undefined) return end;
+  const { saved, added, hasSteps, failure } = templates;
+  const parts = [
+    end.message,
+    added > 0 && `also stored ${added === 1 ? 'a template' : `${added} templates`}`,
+    failure !== undefined && `a template is not saved: ${failure}`,
+  ];
+  return {
+    ...end,
+    message: parts.filter(Boolean).join('; '),
+    templates: [...saved],
+    ...(hasSteps && { isUntidy: true }),
+  };
+}
+
 function backupStep(begun: Begun, snapshot: Snapshot | undefined): Step {
   const { state, job, results, bytes } = begun;
   const manifest = manifestOf(begun, snapshot);
@@ -121,10 +139,13 @@ function backupStep(begun: Begun, snapshot: Snapshot | undefined): Step {
     const good = state.vm(manifest.name)?.backups?.good.find(({ target }) => target === job.target);
     const parent = good && { id: good.id, base: state.table('snapshot').get(good.base) };
     const save = { type: 'save', job: job.name, target: targetOf(begun), manifest, snapshot } as const;
+    const withState = savesState(state, job);
+    const templates = templatesFor(state, job, withState);
     return {
       ...save,
       facts: factsOf(begun),
-      withState: savesState(state, job),
+      withState,
+      ...(templates.length > 0 && { templates }),
       ...(!inForce(state, 8) && { isForOldHosts: true }),
       ...(job.full || parent === undefined ? {} : { parent }),
     };
@@ -135,7 +156,7 @@ function backupStep(begun: Begun, snapshot: Snapshot | undefined): Step {
   const again = begun.isRepeated ? ' in the last attempt' : '';
   const isViewed = snapshot !== undefined && hasViewed(snapshot, job.hostId);
   const isBase = isViewed || snapshot?.parts.every(({ pool }) => host && poolAbilities(host, pool)?.changes) === true;
-  return {
+  const end: End = {
     ...succeeded(
       `read ${sizeText(bytes)}, stored ${sizeText(made.addedBytes)} of new data${again}${noteOf(snapshot)}${unsaved}`,
     ),
@@ -143,6 +164,7 @@ function backupStep(begun: Begun, snapshot: Snapshot | undefined): Step {
     made: { id: made.id, atMs: manifest.atMs, isBase },
     ...(made.hasSteps || begun.isRepeated ? { isUntidy: true } : {}),
   };
+  return withTemplates(end, results[0]);
 }
 
 function exportStep(begun: Begun, snapshot: Snapshot | undefined): Step {
@@ -196,11 +218,23 @@ function reportWait(volumes: readonly VmVolume[], last: BackupAction | undefined
   return lost === undefined ? UNREPORTED : failed(`the new mirror of ${lost.name} was lost: try again`);
 }
 
+/** The volumes for which a job has data, in the order of its backup. The host creates the others. */
+function withData<T extends VmVolume>({ empty }: BackupJob, volumes: readonly T[]): T[] {
+  return volumes.filter(({ uid }) => !empty?.includes(uid));
+}
+
+/** The step, and at the end of a job the volumes that have no data. */
+function namingEmpty({ empty }: BackupJob, vm: Vm, step: Step): Step {
+  const names = vmVolumes(vm).flatMap(({ uid, name }) => (empty?.includes(uid) ? name : []));
+  if (step.type !== 'end' || names.length === 0) return step;
+  return { ...step, message: `${step.message}; excluded from the backup, and so empty: ${firstFew(names, 4)}` };
+}
+
 function fillStep(begun: Begun, last: BackupAction | undefined): Step {
   const { state, job, results, bytes } = begun;
   const vm = createdVm(state, job);
   if (vm === undefined) return failed(`VM ${job.creates?.name} was deleted`);
-  const volumes = vmVolumes(vm);
+  const volumes = withData(job, vmVolumes(vm));
   if (results.length === 0) {
     const wait = mirrorWait(begun, volumes);
     if (wait !== undefined) return wait;
@@ -208,7 +242,7 @@ function fillStep(begun: Begun, last: BackupAction | undefined): Step {
     return { type: 'restore', job: job.name, target: targetOf(begun), backup: job.backup, volumes };
   }
   if (volumes.some(({ origin }) => origin?.type === 'outside')) return reportWait(volumes, last);
-  return job.type === 'test' ? testStep(begun, vm) : succeeded(`wrote ${sizeText(bytes)}`);
+  return namingEmpty(job, vm, job.type === 'test' ? testStep(begun, vm) : succeeded(`wrote ${sizeText(bytes)}`));
 }
 
 /** The log ends the job when it exchanges the volumes. */
@@ -216,7 +250,8 @@ function inPlaceStep(begun: Begun, replaces: Replaces, last: BackupAction | unde
   const { state, job, results, bytes } = begun;
   const exchange = exchangeOf(state, job, replaces);
   if (typeof exchange === 'string') return failed(exchange);
-  const { vm, volumes, next } = exchange;
+  const { vm, next } = exchange;
+  const volumes = withData(job, exchange.volumes);
   if (next === 'fill') {
     if (results.length > 0) return reportWait(volumes, last);
     const backup = job.backup ?? '';
@@ -276,7 +311,7 @@ function pruneStep(begun: Begun, forgotten: readonly string[]): Step {
       type: 'forget',
       job: job.name,
       target,
-      ids: [...ids, ...expiredStates(state, target.name, listing)],
+      ids: [...ids, ...expiredStates(state, target.name, listing), ...expiredTemplates(state, target.name, listing)],
       mayStay: getsOnlyCopies(state, target.name),
     };
   const gone = new Set(forgotten);
@@ -312,7 +347,8 @@ function copyStep(begun: Begun): Step {
   if (ids !== undefined) return { ...copy, ids, before: tried.size, after: left.flat().length - ids.length };
   // The copied state may be older than this target, whose key would then open none of its secrets.
   const saved = results.at(-1)?.state;
-  if (saved === undefined) return { type: 'saveState', job: job.name, target: copy.target };
+  if (saved === undefined)
+    return { type: 'saveState', job: job.name, target: copy.target, templates: templatesFor(state, job, true) };
   const skipped = urgent[0] ?? older[0];
   const cause = results.find((one) => one.tried?.failure)?.tried?.failure ?? second.gap;
   const problem = skipped === undefined ? first.gap : (cause ?? `restic has not copied backup ${shortId(skipped)}`);
@@ -321,7 +357,10 @@ function copyStep(begun: Begun): Step {
   if (rewritten.length > 0) return { ...failed(rewrittenText(rewritten, copy.target.name)), state: saved };
   const count = madeBy(schedule, second.stored).filter((one) => isOwn(state, one)).length;
   const backups = count === 1 ? '1 backup' : `${count} backups`;
-  return { ...succeeded(`it has ${backups} of ${schedule.name}, and lacks none`), state: saved };
+  return withTemplates(
+    { ...succeeded(`it has ${backups} of ${schedule.name}, and lacks none`), state: saved },
+    results.at(-1),
+  );
 }
 
 /** The next step of a job without an action in progress. `last` is its previous action. */

@@ -13,9 +13,11 @@ import {
   copyOn,
   IMAGE_PROBLEM_MAX,
   type Image,
+  type ImageContent,
   type ImageCopy,
   type ImageProgress,
   imageIndex,
+  imageState,
 } from '../../model/image.ts';
 import { poolCapacity, poolNames } from '../../model/pool.ts';
 import { projectOf } from '../../model/vm-name.ts';
@@ -100,6 +102,18 @@ function make(view: ImageView, image: Image, copy: ImageCopy): ImageStep {
   return { action: { type: 'make', id, pool, source, format, limitMib: limitMib(view.state, image) } };
 }
 
+/** For an image that no host has any more. After a failure, its next backup gets its turn. */
+function restore(view: ImageView, image: Image, copy: ImageCopy, content: ImageContent): ImageStep {
+  const { id, backups = [] } = image;
+  const failed = view.trouble(id, 'restore');
+  const attempts = failed?.attempts ?? 0;
+  const report = lacking(view, image, copy, attempts >= ATTEMPTS ? failed : undefined);
+  const { target: name = '', id: backup = '' } = backups[attempts % backups.length] ?? {};
+  const target = view.state.table('backuptarget').get(name);
+  if (target === undefined || view.running.has(id) || failed?.isDue === false) return { report };
+  return { report, action: { type: 'restore', id, pool: copy.pool, content, target, backup } };
+}
+
 function stepFor(view: ImageView, image: Image): ImageStep {
   const { state, hostId, observed, running } = view;
   const { name, id, content } = image;
@@ -113,6 +127,7 @@ function stepFor(view: ImageView, image: Image): ImageStep {
     return copy?.isWhole ? {} : { report: { type: 'imageHeld', name, id, hostId, pool: found.pool } };
   }
   if (copy === undefined || running.get(id)?.type === 'make') return drop(view, id);
+  if (image.backups !== undefined && imageState(image) === 'lost') return restore(view, image, copy, content);
   const failed = view.trouble(id, 'fetch');
   const report = lacking(view, image, copy, (failed?.attempts ?? 0) >= ATTEMPTS ? failed : undefined);
   const sources = sourcesOf(state, image).filter((one) => one !== hostId);

@@ -25,6 +25,7 @@ function writeStep(state: ClusterState, { volume, vm, place: { hostId } }: Mirro
   const { origin, fsType, name: label } = volume;
   const work = { type: 'format', fsType, label } as const;
   if (origin?.type === 'outside') return {};
+  if (origin?.type === 'empty') return { work: { ...work, label: volume.madeAs ?? label } };
   if (origin?.type === 'snapshot') {
     const snapshot = state.table('snapshot').get(origin.snapshot);
     const from = { snapshot: origin.snapshot, uid: origin.uid };

@@ -63,7 +63,8 @@ function restore(input: ChangeInput, { actions, reports }: ChangeSteps, uid: str
   const problem = newProblem(input, uid, volume.problem);
   if (problem !== undefined) reports.push({ type: 'volumeRestored', hostId, uid, problem });
   if (volume.origin.type === 'empty') {
-    actions.push({ type: 'create', volume: hostVolume(volume) });
+    // The name becomes the label that a guest mounts.
+    actions.push({ type: 'create', volume: hostVolume({ ...volume, name: volume.madeAs ?? volume.name }) });
     return;
   }
   const { type: _, ...from } = volume.origin;

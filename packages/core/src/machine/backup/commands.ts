@@ -6,11 +6,12 @@ import { scheduleChangesSchema, scheduleSettingsSchema } from '../../model/backu
 import { slicesSchema, stateResultSchema, targetFilesSchema, targetSettingsSchema } from '../../model/backup-target.ts';
 import { bootIdentitySchema } from '../../model/boot.ts';
 import { stateVersionSchema } from '../../model/built.ts';
-import { nameSchema } from '../../model/names.ts';
+import { imageIdSchema } from '../../model/image.ts';
+import { annotationsSchema, nameSchema } from '../../model/names.ts';
 import { recipientSchema } from '../../model/secret.ts';
 import { since } from '../../model/since.ts';
 import { VOLUMES_MAX, vmSpecSchema } from '../../model/vm.ts';
-import { backupIdSchema } from '../../model/vm-backups.ts';
+import { backupIdSchema, SCHEDULES_MAX } from '../../model/vm-backups.ts';
 import { hardwareRevisionSchema } from '../../model/vm-io.ts';
 import { vmNameSchema } from '../../model/vm-name.ts';
 import { declaredVolumeSchema, volumeSizeSchema } from '../../model/volume.ts';
@@ -18,6 +19,9 @@ import { hostId, uid } from '../command-fields.ts';
 
 /** Maximum number of vanished backups that one prune reports. The next one reports more. */
 export const VANISHED_MAX = 256;
+
+/** Maximum number of templates that one job looks after. */
+export const TEMPLATES_MAX = 256;
 
 const yes = z.literal(true).optional();
 const name = vmNameSchema;
@@ -55,6 +59,13 @@ const restore = z.strictObject({
   /** The host gets only the volumes, because it cannot run the VM. */
   dataOnly: since(6, 'refuse', yes),
   leftOut: since(6, 'omit', leftOutSchema.optional()),
+  /** The volumes that the backup lacks. They begin empty, and stay out of backups. */
+  excluded: since(8, 'refuse', z.array(nameSchema).max(VOLUMES_MAX).optional()),
+  annotations: since(8, 'omit', annotationsSchema.optional()),
+  /** The VM is protected against deletion once it has its data. */
+  protect: since(8, 'omit', yes),
+  /** The schedules whose retention decides about the backups of its original. */
+  schedules: since(8, 'omit', z.array(vmNameSchema).max(SCHEDULES_MAX).optional()),
 });
 
 /** Commands about backups, exports and imports. */
@@ -131,6 +142,15 @@ export const BACKUP_COMMANDS = [
     /** By the host's monotonic clock. */
     tookMs: since(7, 'omit', z.int().min(0).optional()),
     state: since(7, 'omit', stateResultSchema.optional()),
+    /** The templates that it has stored or found in its target. */
+    templates: since(
+      8,
+      'omit',
+      z
+        .array(z.strictObject({ image: imageIdSchema, backup: backupIdSchema }))
+        .max(TEMPLATES_MAX)
+        .optional(),
+    ),
     isPoolFull: since(6, 'omit', yes),
     isUnreadable: since(6, 'omit', yes),
     /** The last good backups that a prune has not found. */

@@ -4,7 +4,7 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { LeftOut, SavedVm } from '../../model/backup-job.ts';
+import { allVolumes, type LeftOut, type SavedVm } from '../../model/backup-job.ts';
 import type { Cluster } from '../../model/cluster.ts';
 import { usedDevices } from '../../model/device-uses.ts';
 import { type Host, hostCapacity } from '../../model/host.ts';
@@ -119,7 +119,7 @@ export function restoredSpec(manifest: SavedVm, { name, host, pool }: RestoreCho
   }
   const volumes = source.volumes.map(({ from: _, ...volume }, position) => ({
     ...volume,
-    sizeMib: Math.max(volume.sizeMib, manifest.volumes[position]?.sizeMib ?? 0),
+    sizeMib: Math.max(volume.sizeMib, allVolumes(manifest)[position]?.sizeMib ?? 0),
     ...(pool === undefined ? {} : { pool }),
   }));
   const interfaces = source.interfaces.map((one) => {

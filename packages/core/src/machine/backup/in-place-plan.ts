@@ -5,6 +5,7 @@ import type { Manifest } from '../../model/backup-job.ts';
 import { keysOf, keysWithout, setsKeysAtBoot } from '../../model/guest-keys.ts';
 import { type Host, hostCapacity } from '../../model/host.ts';
 import { labelPairs } from '../../model/placement.ts';
+import { isExcluded } from '../../model/protection.ts';
 import { withRoom } from '../../model/reservation.ts';
 import { keysText } from '../../model/ssh-key.ts';
 import { bootOf, type Vm, vmResources, vmVolumes } from '../../model/vm.ts';
@@ -14,7 +15,7 @@ import { newestReplica } from '../snapshot/replicas.ts';
 import type { ClusterState } from '../state/state.ts';
 import { buildCauses } from '../vm/spec-changes.ts';
 import { overcommitNotes } from '../volume/thin.ts';
-import { inPlaceProblem, isLost, roomInPlace } from './in-place.ts';
+import { emptiedVolumes, inPlaceProblem, isLost, roomInPlace } from './in-place.ts';
 import { activeJobs } from './queue.ts';
 
 /** Maximum number of fields that a note names. */
@@ -66,10 +67,19 @@ export function inPlaceHost(state: ClusterState, vm: Vm, { volumes }: Manifest):
   )[0]?.host;
 }
 
-function* volumeNotes(vm: Vm, manifest: Manifest): Generator<string> {
+function* volumeNotes(state: ClusterState, vm: Vm, manifest: Manifest): Generator<string> {
   const has = vmVolumes(vm).map(({ name }) => name);
   const saved = manifest.volumes.map(({ name }) => name);
-  const newer = has.filter((name) => !saved.includes(name));
+  const emptied = emptiedVolumes(state, vm, manifest.volumes).map(({ name }) => name);
+  if (emptied.length > 0)
+    yield `${vm.name} gets empty volumes for ${emptied.join(', ')}: that data was excluded from backups, and lost with its host`;
+  const lacking = has.filter((name) => !saved.includes(name) && !emptied.includes(name));
+  const excluded = lacking.filter((name) => manifest.excluded?.some((one) => one.name === name));
+  if (excluded.length > 0)
+    yield `the backup excludes ${excluded.join(', ')}, so ${vm.name} keeps its present data there`;
+  const older = vmVolumes(vm).flatMap((one) => (isExcluded(one) && saved.includes(one.name) ? one.name : []));
+  if (older.length > 0) yield `the backup is from before the exclusion of ${older.join(', ')}, so it restores that too`;
+  const newer = lacking.filter((name) => !excluded.includes(name));
   if (newer.length > 0) yield `the backup lacks ${newer.join(', ')}, so ${vm.name} keeps its present data there`;
   const detached = saved.filter((name) => !has.includes(name));
   if (detached.length > 0)
@@ -90,7 +100,7 @@ function* riskNotes(state: ClusterState, vm: Vm, manifest: Manifest): Generator<
 /** How the VM will differ from the VM in the backup. */
 export function* inPlaceNotes(state: ClusterState, vm: Vm, manifest: Manifest, host: Host): Generator<string> {
   const { name, spec, stateVersion } = vm;
-  yield* volumeNotes(vm, manifest);
+  yield* volumeNotes(state, vm, manifest);
   yield* riskNotes(state, vm, manifest);
   yield* overcommitNotes(state, host, roomInPlace(vm, manifest.volumes, host));
   const changed = buildCauses(manifest.spec, spec).filter((field) => field !== 'source.volumes');

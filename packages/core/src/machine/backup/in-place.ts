@@ -8,6 +8,7 @@ import type { BackupJob, Replaces } from '../../model/backup-job.ts';
 import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
 import type { Host } from '../../model/host.ts';
 import { copyMib, poolEngine } from '../../model/mirror.ts';
+import { isExcluded } from '../../model/protection.ts';
 import { withRoom } from '../../model/reservation.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
 import {
@@ -44,6 +45,14 @@ type Saved = BackupCommand<'backupRestoreInPlace'>['volumes'][number];
 
 function namesake(vm: Vm, { name }: Pick<Saved, 'name'>): VmVolume | undefined {
   return vmVolumes(vm).find((one) => one.name === name);
+}
+
+/** The excluded volumes of a VM that were lost with their host. It could not start without them, so it gets empty ones. */
+export function emptiedVolumes(state: ClusterState, vm: Vm, saved: readonly Pick<Saved, 'name'>[]): Saved[] {
+  return vmVolumes(vm)
+    .filter((one) => isExcluded(one) && one.created && state.host(one.place?.hostId) === undefined)
+    .filter(({ name }) => !saved.some((one) => one.name === name))
+    .map((one) => ({ ...one, dataMib: 0 }));
 }
 
 /** Why a VM cannot take these volumes on any host. */
@@ -91,7 +100,8 @@ function mirrorProblem(state: ClusterState, vm: Vm, saved: readonly Saved[], hos
 }
 
 /** Why a host cannot restore these volumes into a VM, with a way out. Undefined if it can. */
-export function inPlaceProblem(state: ClusterState, vm: Vm, saved: readonly Saved[], host: Host): string | undefined {
+export function inPlaceProblem(state: ClusterState, vm: Vm, given: readonly Saved[], host: Host): string | undefined {
+  const saved = [...given, ...emptiedVolumes(state, vm, given)];
   if (vm.deleting) return 'it is being deleted: wait until it is gone, and leave out --in-place';
   if (vm.foundVolumes !== undefined) return volumesDifferProblem(vm);
   if (vm.volumeTransfer !== undefined) return 'its data is being transferred: wait for that';
@@ -142,10 +152,11 @@ export function applyRestoreInPlace(tx: Transaction, command: BackupCommand<'bac
   if (problem !== undefined) return no(ERROR_CODES.refused, `${failed}: ${problem}`, { name });
   // A full quota must not keep a VM from getting back what it had.
   const lostMib = (old: VmVolume | undefined) => (old !== undefined && isLost(state, old) ? old.sizeMib : 0);
-  const diskMib = command.volumes.reduce((sum, one) => sum + roomFor(vm, one).sizeMib - lostMib(namesake(vm, one)), 0);
+  const coming = [...command.volumes, ...emptiedVolumes(state, vm, command.volumes)];
+  const diskMib = coming.reduce((sum, one) => sum + roomFor(vm, one).sizeMib - lostMib(namesake(vm, one)), 0);
   const refusal = queueRefusal(state, name, host) ?? dataRefusal(state, name, failed, { adds: { diskMib } });
   if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
-  const volumes = command.volumes.map((one, position) => {
+  const volumes = coming.map((one, position) => {
     const { uid } = tx.put<StoredVolume>({
       kind: 'volume',
       uid: volumeUid(index, position),
@@ -157,6 +168,7 @@ export function applyRestoreInPlace(tx: Transaction, command: BackupCommand<'bac
       created: true,
       writer: 0,
       origin: { type: 'outside', ...(one.dataMib !== undefined && { dataMib: one.dataMib }) },
+      ...(position >= command.volumes.length && { origin: { type: 'empty' }, usedBytes: 0 }),
       place: { hostId: host.id, host: host.name, since: index },
       formerVm: name,
       createdAtMs: tx.atMs,
@@ -165,7 +177,8 @@ export function applyRestoreInPlace(tx: Transaction, command: BackupCommand<'bac
     return { uid, name: one.name };
   });
   const replaces = { name, uid: vm.uid, start, atMs, volumes };
-  return done({ job: addJob(tx, host, { type: 'restore', ...of, replaces }).name });
+  const empty = volumes.slice(command.volumes.length).map(({ uid }) => uid);
+  return done({ job: addJob(tx, host, { type: 'restore', ...of, replaces, ...(empty.length > 0 && { empty }) }).name });
 }
 
 /** The VM that a job restores into, unless it was deleted. */

@@ -26,6 +26,7 @@ import { hasRetryLeft, isRetried, pause, RESTARTS_MAX, retriesOf } from './retri
 import { noteSavedState } from './saved-states.ts';
 import { forgetSlices, leaveSlices, takeSlices } from './slices.ts';
 import { noteTargetProblems } from './target-problems.ts';
+import { noteTemplates } from './templates.ts';
 import { isReader, jobInTheWay, removesData } from './turns.ts';
 import { dropUnfinished, keepUnfinished, staleUnfinished } from './unfinished.ts';
 import { unknown } from './unknown.ts';
@@ -48,7 +49,8 @@ function vmOf(tx: Transaction, { saved, creates }: BackupJob): Vm | undefined {
 /** Whether a VM still has the spec and the volumes that its job has saved. */
 function isAsSaved({ state }: Transaction, { saved, snapshot = '' }: BackupJob, vm: Vm): boolean {
   const uids = (volumes: readonly { readonly uid: string }[] = []) => volumes.map(({ uid }) => uid);
-  return same(saved?.spec, vm.spec) && same(uids(state.table('snapshot').get(snapshot)?.parts), uids(vm.volumes));
+  const volumes = vmVolumes(vm).filter(({ name }) => !saved?.excluded?.some((one) => one.name === name));
+  return same(saved?.spec, vm.spec) && same(uids(state.table('snapshot').get(snapshot)?.parts), uids(volumes));
 }
 
 function endBackup(tx: Transaction, job: BackupJob, target: string, { ok, message, made }: Outcome): void {
@@ -64,9 +66,10 @@ function endBackup(tx: Transaction, job: BackupJob, target: string, { ok, messag
   const { good, ...rest } = withFailure(tx, found, target);
   const base = made.isBase && job.snapshot !== undefined ? { base: job.snapshot } : {};
   const current = inForce(tx.state, 7) && isAsSaved(tx, job, found) && { generation: found.generation };
+  const excluded = job.saved?.excluded && { excluded: job.saved.excluded.map(({ name }) => name) };
   const vm = putBackups(tx, found, {
     good: [
-      { target, id: made.id, atMs: made.atMs, ...base, ...current },
+      { target, id: made.id, atMs: made.atMs, ...base, ...current, ...excluded },
       ...good.filter((one) => one.target !== target),
     ],
     ...rest,
@@ -95,7 +98,8 @@ function endRestore(tx: Transaction, job: BackupJob, name: string, { ok, message
   if (job.replaces !== undefined) endInPlace(tx, job.replaces, ok);
   if (ok) {
     tx.event({ kind: 'vm', name }, 'Restored', `has its data from ${source}`);
-    if (vm !== undefined && job.creates?.start === true) setPower(tx, vm, 'running');
+    const whole = vm && job.creates?.protect ? tx.put({ ...vm, protected: true }) : vm;
+    if (whole !== undefined && job.creates?.start === true) setPower(tx, whole, 'running');
     return;
   }
   tx.event({ kind: 'vm', name }, 'RestoreFailed', `the restore from ${source} failed: ${message}`, 'error');
@@ -300,6 +304,7 @@ export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEn
   endJob(tx, job, command);
   noteTargetProblems(tx, job, command);
   noteSavedState(tx, job, command);
+  if (job.target !== undefined) noteTemplates(tx, job.target, command.templates);
   const { type, target, hostId } = job;
   // A repair may change any slice.
   if (command.isUnreadable) forgetSlices(tx, target);

@@ -32,7 +32,17 @@ type Asked = Pick<BackupJob, 'type'> &
   Partial<
     Pick<
       BackupJob,
-      'target' | 'source' | 'vm' | 'backup' | 'schedule' | 'saved' | 'snapshot' | 'full' | 'creates' | 'replaces'
+      | 'target'
+      | 'source'
+      | 'vm'
+      | 'backup'
+      | 'schedule'
+      | 'saved'
+      | 'snapshot'
+      | 'full'
+      | 'creates'
+      | 'replaces'
+      | 'empty'
     >
   >;
 

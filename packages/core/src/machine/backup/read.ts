@@ -1,6 +1,8 @@
 /** Requests about stored backups: restore, test, verify and delete. An import is a restore from a file. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { VmVolume } from '../../model/volume.ts';
+import { applyAnnotate } from '../annotate.ts';
 import type { Entry } from '../kind.ts';
 import { assign } from '../placement/assign.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -19,13 +21,18 @@ export function takenText(name: string, isBackup: boolean): string {
 }
 
 /** The VM with volumes that wait for their images. */
-function waiting(vm: Vm, { labels, dataMib }: BackupCommand<'backupRestore'>): Vm {
-  const volumes = vmVolumes(vm).map((volume, position) => {
+function waiting(vm: Vm, { labels, dataMib, excluded }: BackupCommand<'backupRestore'>): Vm {
+  const volumes = vmVolumes(vm).map((volume, position): VmVolume => {
     const madeAs = labels[position] ?? volume.name;
     return {
       ...volume,
       created: true,
-      origin: { type: 'outside', ...(dataMib?.[position] !== undefined && { dataMib: dataMib[position] }) } as const,
+      origin: { type: 'outside', ...(dataMib?.[position] !== undefined && { dataMib: dataMib[position] }) },
+      ...(excluded?.includes(volume.name) && {
+        origin: { type: 'empty' },
+        usedBytes: 0,
+        protection: { backup: false },
+      }),
       ...(madeAs === volume.name ? {} : { madeAs }),
     };
   });
@@ -38,7 +45,7 @@ export function applyBackupRestore(
   command: BackupCommand<'backupRestore'> & { readonly schedule?: string },
   entry: Entry,
 ): Verdict {
-  const { name, uid, spec, of, after, leftOut, schedule, declared } = command;
+  const { name, uid, spec, of, after, leftOut, schedule, declared, annotations, protect } = command;
   const { state } = tx;
   if (state.vm(name) !== undefined) return no(ERROR_CODES.conflict, takenText(name, of?.vm === name), { name });
   if (of !== undefined && state.table('backuptarget').get(of.target) === undefined) return unknownTarget(of.target);
@@ -64,11 +71,16 @@ export function applyBackupRestore(
         : assign(tx, state.cluster ?? entry.cluster, state.vm(name) ?? vm, host, ' for its restore', { maker: 'user' });
     const placed = state.vm(name);
     if (!assigned.ok || placed === undefined) return assigned.ok ? unknownVm(name) : assigned;
-    putRestored(tx, waiting(after === 'stay' ? placed : keepingRoom(state, placed), command), command);
-    const creates = { name, uid, start: after === 'start', ...(leftOut && { leftOut }) };
+    const restored = waiting(after === 'stay' ? placed : keepingRoom(state, placed), command);
+    putRestored(tx, restored, command);
+    const annotated = annotations && applyAnnotate(tx, { type: 'annotate', kind: 'vm', name, set: annotations });
+    if (annotated?.ok === false) return annotated;
+    const empty = vmVolumes(restored).flatMap((one) => (one.origin?.type === 'empty' ? one.uid : []));
+    const creates = { name, uid, start: after === 'start', ...(leftOut && { leftOut }), ...(protect && { protect }) };
+    const makes = { creates, ...(empty.length > 0 && { empty }) };
     const type = after === 'test' ? 'test' : 'restore';
-    const asked = { creates, ...(schedule !== undefined && { schedule }) };
-    const job = addJob(tx, host, of === undefined ? { type: 'import', vm: name, creates } : { type, ...of, ...asked });
+    const asked = { ...makes, ...(schedule !== undefined && { schedule }) };
+    const job = addJob(tx, host, of === undefined ? { type: 'import', vm: name, ...makes } : { type, ...of, ...asked });
     return done({ job: job.name });
   });
 }

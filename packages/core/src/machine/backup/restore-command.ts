@@ -1,5 +1,5 @@
 /** Turns the plan of a restore into its command. */
-import type { SavedVm } from '../../model/backup-job.ts';
+import { allVolumes, type SavedVm } from '../../model/backup-job.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import type { RestorePlan } from './draft.ts';
@@ -13,7 +13,7 @@ export function restoreCommand(
   { spec, host, dataOnly, mayStart, leftOut, declared, dataMib }: RestorePlan,
   { name, uid, after, of }: Pick<Restore, 'name' | 'uid' | 'after' | 'of'>,
 ): Restore {
-  const { volumes, stateVersion, hardware } = saved;
+  const { stateVersion, hardware, excluded = [], annotations } = saved;
   const machine = restoredMachine(saved, host);
   return {
     type: 'backupRestore',
@@ -22,7 +22,7 @@ export function restoreCommand(
     spec,
     on: host.id,
     after: mayStart ? after : 'stay',
-    labels: volumes.map(({ name: own, madeAs }) => madeAs ?? own),
+    labels: allVolumes(saved).map(({ name: own, madeAs }) => madeAs ?? own),
     specSizes: volumeSpecs(saved.spec).map(({ sizeMib }) => sizeMib),
     ...(of && { of }),
     ...(declared && { declared }),
@@ -30,6 +30,8 @@ export function restoreCommand(
     ...(machine && { identity: machine.identity }),
     ...(hardware && { hardware }),
     ...(dataMib && { dataMib: [...dataMib] }),
+    ...(excluded.length > 0 && { excluded: excluded.map((one) => one.name) }),
+    ...(annotations && after !== 'test' && { annotations }),
     ...(dataOnly && { dataOnly }),
     ...(leftOut.length > 0 && { leftOut }),
   };

@@ -6,6 +6,7 @@ import { FIRST_HARDWARE } from '../../model/hardware-revision.ts';
 import type { Host } from '../../model/host.ts';
 import { hasMachine } from '../../model/qemu.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
+import { projectOf } from '../../model/vm-name.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { unfit } from '../placement/assign.ts';
@@ -16,6 +17,7 @@ import { done, type Verdict } from '../verdict.ts';
 import { fitsThin, withData } from '../volume/thin.ts';
 import { withVolumes } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
+import { putBackups, scheduledOf } from './record.ts';
 
 const ABOUT_DATA: ReadonlySet<Misfit['rule']> = new Set<Misfit['rule']>([
   'pinned',
@@ -79,7 +81,7 @@ export function putRestored(tx: Transaction, vm: Vm, command: BackupCommand<'bac
     }));
     source = { ...source, volumes };
   }
-  tx.put({
+  const restored = tx.put({
     ...vm,
     spec: { ...vm.spec, source },
     ...(stateVersion === undefined ? {} : { stateVersion }),
@@ -87,5 +89,9 @@ export function putRestored(tx: Transaction, vm: Vm, command: BackupCommand<'bac
     ...(vm.hardware && { hardware: command.hardware ?? FIRST_HARDWARE }),
     ...(of !== undefined && inForce(tx.state, 6) ? { restoredFrom: of.backup } : {}),
   });
+  const schedules = [...tx.state.table('backupschedule').all()]
+    .filter(({ name }) => command.schedules?.includes(name) && projectOf(name) === projectOf(vm.name))
+    .map(({ name }) => scheduledOf(restored, name));
+  if (schedules.length > 0) putBackups(tx, restored, { good: [], schedules });
   for (const { message } of leftOut) tx.event(aboutVm(vm.name), 'RestoredWithout', message, 'warning');
 }

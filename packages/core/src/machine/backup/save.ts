@@ -1,13 +1,15 @@
 /** Requests that read a VM: backups and exports. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { BackupJob } from '../../model/backup-job.ts';
+import type { BackupJob, SavedVm } from '../../model/backup-job.ts';
 import { unsavedText } from '../../model/data-place-text.ts';
 import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
 import type { Host } from '../../model/host.ts';
+import { isExcluded } from '../../model/protection.ts';
 import { snapshotId } from '../../model/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { declarationsOf, unsavedPlaces } from '../../model/vm-data.ts';
+import type { VmVolume } from '../../model/volume.ts';
 import { inForce } from '../in-force.ts';
 import { requestSnapshot } from '../snapshot/request.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -33,6 +35,18 @@ function emptyReason(vm: Vm): string | undefined {
   return vmVolumes(vm).some(({ origin }) => origin !== undefined) ? 'is being restored: wait for that' : undefined;
 }
 
+/** The volumes of a VM that a backup has, and what it records of the others. */
+export function splitVolumes(
+  vm: Vm,
+  isLeftOut: (volume: VmVolume) => boolean,
+): { readonly volumes: VmVolume[]; readonly excluded: NonNullable<SavedVm['excluded']> } {
+  const excluded = vmVolumes(vm).flatMap((volume, position) => {
+    const { name, sizeMib, fsType, madeAs } = volume;
+    return isLeftOut(volume) ? { name, sizeMib, fsType, position, ...(madeAs && { madeAs }) } : [];
+  });
+  return { volumes: vmVolumes(vm).filter((volume) => !isLeftOut(volume)), excluded };
+}
+
 /** What a job saves, and the host that has it. */
 interface Captured extends Pick<BackupJob, 'saved' | 'snapshot'> {
   readonly host: Host;
@@ -42,7 +56,7 @@ interface Captured extends Pick<BackupJob, 'saved' | 'snapshot'> {
 export function capture(
   tx: Transaction,
   vm: Vm,
-  asked: Pick<BackupJob, 'target'> & { readonly index?: number },
+  asked: Pick<BackupJob, 'type' | 'target'> & { readonly index?: number },
   quiesce: true | undefined,
 ): Captured | Verdict {
   const { name, uid, stateVersion, identity } = vm;
@@ -62,6 +76,9 @@ export function capture(
   const protections = vmVolumes(vm).flatMap((one) => (one.protection ? { ...one.protection, volume: one.name } : []));
   const otherDisks = vm.dataPlaces === undefined ? disksBeyondVolumes(vm) : unsavedPlaces(vm).length;
   const declared = declarationsOf(vm);
+  // An export moves a VM, so it has all its data.
+  const isLeftOut = (volume: VmVolume): boolean => asked.type === 'backup' && isExcluded(volume);
+  const { volumes, excluded } = splitVolumes(vm, isLeftOut);
   const saved = {
     name,
     uid,
@@ -73,9 +90,13 @@ export function capture(
     ...(otherDisks > 0 && inForce(tx.state, 7) && { otherDisks }),
     ...(declared.length > 0 && { declared }),
     ...(protections.length > 0 && inForce(tx.state, 6) && { protections }),
+    ...(excluded.length > 0 && { excluded }),
+    ...(vm.annotations && inForce(tx.state, 8) && { annotations: vm.annotations }),
+    ...(vm.protected && inForce(tx.state, 8) && { protected: vm.protected }),
   };
-  if (vmVolumes(vm).length === 0) return { host, saved };
-  const taken = requestSnapshot(tx, { vm, purpose: 'backup', for: asked.index ?? tx.index, quiesce });
+  if (volumes.length === 0) return { host, saved };
+  const subject = { vm, ...(excluded.length > 0 && { volumes }) };
+  const taken = requestSnapshot(tx, { ...subject, purpose: 'backup', for: asked.index ?? tx.index, quiesce });
   return taken.ok ? { host, saved, snapshot: snapshotId(tx.index) } : taken;
 }
 

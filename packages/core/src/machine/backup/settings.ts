@@ -21,6 +21,7 @@ import { callOff, endJob } from './progress.ts';
 import { markUntidy } from './prunes.ts';
 import { activeJobs } from './queue.ts';
 import { backupsOf, failuresOf, putBackups, putScheduled, scheduledOf, withFailure } from './record.ts';
+import { forgetTemplates } from './templates.ts';
 import { unknown, unknownTarget } from './unknown.ts';
 
 /** The answer when a target or schedule of this name exists. */
@@ -99,6 +100,7 @@ export function applyTargetRemove(tx: Transaction, { name }: BackupCommand<'back
     const hasFailed = failuresOf(vm).some((one) => one.target === name);
     if (hasFailed || good.length < rest.good.length) putBackups(tx, vm, { ...rest, good });
   }
+  forgetTemplates(tx, name);
   for (const snapshot of needlessSnapshots(tx.state, tx.atMs)) tx.delete(snapshot);
   tx.event({ kind: 'backuptarget', name }, 'Deleted', 'removed; its repository stays as it is');
   return done();

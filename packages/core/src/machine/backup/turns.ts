@@ -1,5 +1,6 @@
 /** Decides which jobs may run together, and which job another one waits for. */
 import type { BackupJob } from '../../model/backup-job.ts';
+import { isExcluded } from '../../model/protection.ts';
 import { type Vm, vmVolumes } from '../../model/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -33,7 +34,11 @@ export function isBetweenSlices(job: BackupJob): boolean {
 /** Whether a backup of this VM must store much data, because it is the first in its target or a full one. */
 export function isLarge(vm: Vm | undefined, { target, full }: Pick<BackupJob, 'target' | 'full'>): boolean {
   if (vm === undefined || (goodIn(vm, target) !== undefined && full !== true)) return false;
-  return vmVolumes(vm).reduce((sum, one) => sum + (one.usedBytes ?? one.sizeMib * 1_048_576), 0) > LARGE_BYTES;
+  return (
+    vmVolumes(vm)
+      .filter((one) => !isExcluded(one))
+      .reduce((sum, one) => sum + (one.usedBytes ?? one.sizeMib * 1_048_576), 0) > LARGE_BYTES
+  );
 }
 
 function locksSourceOf(job: BackupJob, copy: BackupJob): boolean {

@@ -10,6 +10,7 @@ import type { Snapshot } from '../../model/snapshot.ts';
 import { type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
 import { isHostBound } from '../../model/vm-data.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import { inForce } from '../in-force.ts';
 import { type OwnedVolume, volumesOf } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -86,8 +87,13 @@ function ofSet(state: ClusterState, uid: string): Verdict | undefined {
 }
 
 function ofNewJob(state: ClusterState, job: BackupJob): Verdict | undefined {
-  const vm = job.type === 'delete' ? state.vm(job.vm) : undefined;
-  return vm?.protected === true ? refusal(vm.name, 'delete one of its backups') : undefined;
+  if (job.type !== 'delete') return undefined;
+  // Until a VM that was restored under another name has a backup of its own, that is its only one.
+  const needsIt = ({ restoredFrom, backups }: Vm): boolean =>
+    inForce(state, 8) && restoredFrom === job.backup && (backups?.good ?? []).length === 0;
+  const vms = [job.vm, ...[...state.indexes.protectedVms].sort()].flatMap((name) => state.vm(name) ?? []);
+  const vm = vms.find((one) => one.protected === true && (one.name === job.vm || needsIt(one)));
+  return vm && refusal(vm.name, 'delete one of its backups');
 }
 
 function ofChange(state: ClusterState, { before, object }: ObjectChange, proposer: Proposer): Verdict | undefined {

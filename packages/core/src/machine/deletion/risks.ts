@@ -6,7 +6,10 @@ import { keepsLess } from '../../model/retention.ts';
 import type { Snapshot } from '../../model/snapshot.ts';
 import { type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
 import { mayLoseData } from '../../model/vm-data.ts';
+import { projectOf } from '../../model/vm-name.ts';
 import type { VmVolume } from '../../model/volume.ts';
+import { hasLabels } from '../backup/due.ts';
+import { inForce } from '../in-force.ts';
 import { snapshotsOf } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';
 
@@ -41,5 +44,12 @@ export function keepsFewerBackups(
 /** The VMs whose backups a schedule may delete earlier with new settings. */
 export function endangeredBackups(state: ClusterState, schedule: BackupSchedule, next: Keeping): Vm[] {
   if (!keepsFewerBackups(schedule, next)) return [];
-  return [...state.vms()].filter(({ backups }) => backups?.schedules.some((one) => one.schedule === schedule.name));
+  // Earlier builds did not record the schedules of a restored VM's original, and a restore in place does not either.
+  const mayBeHeir = (vm: Vm): boolean =>
+    vm.restoredFrom !== undefined && inForce(state, 8) && projectOf(vm.name) === projectOf(schedule.name);
+  return [...state.vms()].filter(
+    (vm) =>
+      vm.backups?.schedules.some((one) => one.schedule === schedule.name) ||
+      (mayBeHeir(vm) && hasLabels(vm, schedule.settings.select)),
+  );
 }

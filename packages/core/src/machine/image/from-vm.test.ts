@@ -5,6 +5,7 @@ import { imageState } from '../../model/image.ts';
 import { vmSpecSchema, vmVolumes } from '../../model/vm.ts';
 import { newVmNotes } from '../../notes/new-vm.ts';
 import { notesOn } from '../../notes/notes.ts';
+import { expiredTemplates, templatesFor } from '../backup/templates.ts';
 import { sampleFacts, sampleSettings } from '../sample.ts';
 import { isNeeded } from '../snapshot/keeping.ts';
 import { said, XFS } from '../snapshot/test-cluster.ts';
@@ -182,4 +183,44 @@ t.test('a VM with another machine than that of its image gets a note', async (t)
     'the system in image base ran with --firmware bios --disk-bus sata, and may not boot without that',
   ]);
   t.same(notes({ firmware: 'bios', diskBus: 'sata' }), []);
+});
+
+t.test('a backup stores the template, and it comes back from there once no host has it', async (t) => {
+  const lab = new Shop();
+  const backup = 'c'.repeat(64);
+  lab.apply({ type: 'backupTargetAdd', name: 'vault', settings: { repository: '/srv/r', keyFile: '/key' } });
+  lab.ask();
+  t.ok(lab.notes.includes('ImageUnsaved'));
+  lab.take();
+  lab.settle();
+  lab.apply({ type: 'backupNow', name: 'db', target: 'vault' });
+  const [job] = lab.state.table('backup').all();
+  if (job === undefined) throw new Error('there is no job');
+  t.strictSame(templatesFor(lab.state, job, false), [lab.image()]);
+  const { id } = lab.image();
+  lab.apply({
+    type: 'backupEnd',
+    hostId: 2,
+    job: job.name,
+    bytes: 0,
+    ok: false,
+    message: '',
+    templates: [{ image: id, backup }],
+  });
+  t.strictSame(
+    [false, true].map((checks) => templatesFor(lab.state, job, checks).length),
+    [0, 1],
+  );
+
+  for (const disk of lab.disks.values()) disk.clear();
+  for (const hostId of lab.holders()) lab.work(hostId);
+  lab.settle();
+  t.strictSame([imageState(lab.image()), lab.holders().length], ['ready', 3]);
+
+  const stored = { id: backup, target: 'vault', vm: 'base', vmUid: id, cluster: '', atMs: 0, schedule: null };
+  const facts = { ...stored, consistency: '', sizeMib: 0, isWhole: true };
+  const templates = [lab.state.cluster?.id ?? '', 'other'].map((clusterId) => ({ ...facts, clusterId }));
+  t.strictSame(expiredTemplates(lab.state, 'vault', { stored: [], templates }), []);
+  lab.apply({ type: 'imageDelete', name: 'base' });
+  t.strictSame(expiredTemplates(lab.state, 'vault', { stored: [], templates }), [backup]);
 });

@@ -53,7 +53,11 @@ export function troubleOf(image: Image): string | undefined {
   const { name, source, failure } = image;
   const again = `\`n3xctl image create ${name} ${sourceWords(source)}\``;
   if (failure !== undefined) return `has failed: ${failure}. To try again: ${again}`;
-  return imageState(image) === 'lost' ? `is on no host any more: bring its disk back, or run ${again}` : undefined;
+  if (imageState(image) !== 'lost') return undefined;
+  const [backup] = image.backups ?? [];
+  return backup === undefined
+    ? `is on no host any more: bring its disk back, or run ${again}`
+    : `is on no host any more, and comes back from backup target ${backup.target} once a host has room for it`;
 }
 
 /** Why an image does not suit a use, as far as its content is known. An ISO may be a disk, as on a USB stick. */

@@ -113,7 +113,7 @@ function extrasOf(state: ClusterState, vm: Vm): string[] {
   );
   const scheduled = vmVolumes(vm).filter(({ protection }) => protection !== undefined);
   return [
-    ...scheduled.map(({ name }) => `the settings for replicas and snapshots of volume ${name}`),
+    ...scheduled.map(({ name }) => `the settings for replicas, snapshots and backups of volume ${name}`),
     rules.some(({ from, to }) => from.vm === vm.name || to.vm === vm.name) &&
       `the rules of networks that name ${vm.name}`,
     vm.protected && 'the protection against deletion',

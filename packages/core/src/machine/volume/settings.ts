@@ -1,6 +1,7 @@
 /** Changes of an existing volume that need no stop of its VM: its size, its replicas and its scheduled snapshots. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { isMachineVolume } from '../../model/boot-limits.ts';
 import type { VolumeMirror } from '../../model/mirror.ts';
 import { type Protection, type ProtectionChanges, protectionSchema } from '../../model/protection.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
@@ -119,6 +120,8 @@ export function applyVolumeGrow(tx: Transaction, { uid, sizeMib }: VolumeCommand
 
 function setProblem(state: ClusterState, { volume, vm }: OwnedVolume, changes: ProtectionChanges): string | undefined {
   const { replicateSeconds, snapshotSeconds, retention } = changes;
+  if (changes.backup === false && isMachineVolume(volume))
+    return 'it is small, and a restored guest may not boot without it, so every backup has it';
   if (replicateSeconds === 0 && vm?.spec.maxLossSeconds !== undefined) {
     return `VM ${vm.name} has a limit for lost data, which needs replicas: remove its --max-loss first`;
   }
@@ -150,7 +153,7 @@ export function applyVolumeSet(tx: Transaction, { uid, changes }: VolumeCommand<
   tx.event(
     { kind: 'volume', name: uid },
     'SettingsChanged',
-    `${volume.name} has new settings for replicas or snapshots`,
+    `${volume.name} has new settings for replicas, snapshots or backups`,
   );
   return done();
 }

@@ -11,6 +11,7 @@ export function sourceOf(
   { volume: { uid, origin, madeFrom }, vm }: OwnedVolume,
 ): VolumeSource | undefined {
   if (origin === undefined) return madeFrom;
+  if (origin.type === 'empty') return undefined;
   if (origin.type === 'snapshot') {
     const { name = origin.snapshot, purpose, vm: source = '' } = state.table('snapshot').get(origin.snapshot) ?? {};
     if (purpose === 'clone') return { type: 'clone', name: source };

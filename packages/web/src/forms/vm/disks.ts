@@ -6,6 +6,7 @@ import { parseMountPoint, parseSize, parseVolume } from '@n3x/cli/sdk/requests/v
 import type { VmView } from '@n3x/core/api/schemas';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { DISK_BUSES, ROOT_VOLUME } from '@n3x/core/model/boot-limits';
+import { isExcluded } from '@n3x/core/model/protection';
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import { smallDiskNotes } from '@n3x/core/model/root-disk';
 import { bootOf } from '@n3x/core/model/vm';
@@ -205,6 +206,30 @@ export async function moveDisk({ uid, name, pool: own, place }: VmVolume): Promi
     ],
   };
 }
+
+/** `volume set`, with `--backup` or `--no-backup`. */
+export const diskBackups = (disk: VmVolume): Form => ({
+  title: `Backups of the disk ${disk.name}`,
+  submit: 'Save',
+  fields: () => [
+    {
+      name: 'backup',
+      label: 'In the backups of its VM',
+      options: [
+        ['on', 'Included'],
+        ['off', 'Excluded'],
+      ],
+      initial: isExcluded(disk) ? 'off' : 'on',
+      hint: 'A restore in place leaves an excluded disk alone. A new VM gets an empty one.',
+    },
+  ],
+  steps: ({ backup }) => [
+    step(lineOf('volume set', [disk.uid], { backup: backup !== 'off' }), 'setVolume', () => ({
+      params: { ref: disk.uid },
+      body: { backup: backup === 'off' ? false : null },
+    })),
+  ],
+});
 
 /** `volume replace-peer`. */
 export const replacePeer = ({ uid, name, host }: VolumeView): Form => ({

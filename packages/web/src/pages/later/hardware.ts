@@ -129,11 +129,19 @@ function disks(vm: VmView, { volumes, boot, ...source }: InlineSource): View {
         disk.poolMove && `moves to the pool ${disk.poolMove.pool}`,
         disk.poolMoveFailure && `its last move failed: ${disk.poolMoveFailure.message}`,
         keep && 'outlives the VM',
+        disk.protection?.backup === false && 'excluded from backups',
       ),
       [
         updateButton(vm, 'Edit', about, (forms) => forms.editDisk(vm, name)),
         formButton({ label: 'Grow', about, needs: 'volume.grow', target, form: (forms) => forms.growVolume(disk) }),
         formButton({ label: 'Move', about, needs: 'volume.move', target, form: (forms) => forms.moveDisk(disk) }),
+        formButton({
+          label: 'Backups',
+          about: `of ${about}`,
+          needs: 'volume.set',
+          target,
+          form: (forms) => forms.diskBackups(disk),
+        }),
         isOwn &&
           formButton({
             label: 'Detach',

@@ -14,7 +14,7 @@ import { Watcher } from '../../../base/watcher.ts';
 import type { VolumeSource } from '../copy/copy-link.ts';
 import type { Pool } from '../pools/pool.ts';
 import type { SnapshotImages } from '../pools/snapshot-images.ts';
-import type { ImageStore } from './image-store.ts';
+import type { ImageSink, ImageStore } from './image-store.ts';
 
 /** In ms: the time between two checks of the pools, between two reports of progress, and for actions when n3xd ends. */
 const POLL_MS = 10_000;
@@ -28,6 +28,11 @@ export interface ImageDriverOptions {
   readonly member: MemberView;
   /** The host to copy an image from. */
   readonly source: (hostId: number) => VolumeSource;
+  /** Writes the backup of an image. Absent on a host that has no backups. */
+  readonly readBackup?: (
+    action: Extract<ImageAction, { type: 'restore' }>,
+    sink: ImageSink,
+  ) => Promise<void> | undefined;
   readonly journal: JournalPort;
   readonly deliver: (input: ImageInput) => void;
 }
@@ -101,8 +106,8 @@ export class ImageDriver implements ImagePort {
 
   #act(token: number, action: ImageAction, signal: AbortSignal): Promise<void> {
     if (action.type === 'drop') return this.#options.store.drop(action.id);
-    const from = action.type === 'fetch' ? 'fetch' : action.source.type;
-    const lane = from === 'url' || from === 'catalogue' ? 'download' : from;
+    const from = action.type === 'make' ? action.source.type : action.type;
+    const lane = from === 'url' || from === 'catalogue' || from === 'restore' ? 'download' : from;
     return this.#slots[lane].run(() => this.#fill(token, action, signal), signal);
   }
 
@@ -120,7 +125,11 @@ export class ImageDriver implements ImagePort {
     const reserveBytes = (pools.find(({ name }) => name === pool)?.reserveMib ?? 0) * 1_048_576;
     const work = { place, signal, reserveBytes, onProgress };
     try {
-      const { fetchImage, makeImage } = await import('./image-work.ts');
+      const { fetchImage, makeImage, restoreImage } = await import('./image-work.ts');
+      if (action.type === 'restore') {
+        await restoreImage(work, action.content, async (sink) => await this.#options.readBackup?.(action, sink));
+        return await store.finish(place, action.content);
+      }
       const content = await (action.type === 'make'
         ? makeImage(work, action, snapshots, (ended) => this.uploads.wait(id, ended))
         : fetchImage(work, action.content, source(action.sourceId), journal));

@@ -42,6 +42,14 @@ export interface ImagePlace extends ObservedImage, PooledImage {
   readonly isOwn: boolean;
 }
 
+/** An image that reads as zeros, and waits for its data. */
+export interface ImageSink {
+  readonly path: string;
+  readonly bytes: number;
+  readonly signal: AbortSignal;
+  onWritten(offset: number): void;
+}
+
 /** A damaged record makes the image incomplete, so it is fetched again. */
 async function contentIn(directory: string): Promise<ImageContent | undefined> {
   const text = await readIfThere(join(directory, RECORD_FILE));

@@ -16,7 +16,7 @@ import { DirectoryPool } from '../pools/directory-pool.ts';
 import { bytesToFill, IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 import { copyData, ImageDigest, measure, type OnRead } from './image-data.ts';
-import { type ImagePlace, INTAKE } from './image-store.ts';
+import { type ImagePlace, type ImageSink, INTAKE } from './image-store.ts';
 import { convertImage } from './intake/convert.ts';
 import { download } from './intake/download.ts';
 import { receiveUpload } from './upload.ts';
@@ -204,4 +204,27 @@ export async function fetchImage(
   }
   logReceived(journal, { image: id, from: source.name }, received, began);
   return content;
+}
+
+/** Lets `read` write the image from a backup, and compares its digest. After a failure, no data stays in the pool. */
+export async function restoreImage(
+  { place, signal, reserveBytes, onProgress }: Work,
+  { bytes, usedMib, digest }: ImageContent,
+  read: (sink: ImageSink) => Promise<void>,
+): Promise<void> {
+  const { pool, driver, directory } = place;
+  await removeReceipt(directory);
+  await driver.remove(directory);
+  needRoom('the image', pool, await bytesToFill(driver), usedMib * MIB, reserveBytes);
+  const storedBytes = storedMib(bytes) * MIB;
+  const onWritten = (offset: number): void => onProgress({ step: 'downloading', bytes: offset, totalBytes: bytes });
+  try {
+    await driver.create(directory, storedBytes);
+    await read({ path: await driver.open(directory), bytes: storedBytes, signal, onWritten });
+    if ((await measure(place, bytes, signal)).digest !== digest)
+      throw new DriverFailure('ChecksumMismatch', 'its backup has another digest: run `n3xctl backup verify`', true);
+  } catch (error) {
+    await driver.remove(directory);
+    throw error;
+  }
 }

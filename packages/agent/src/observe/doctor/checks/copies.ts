@@ -15,6 +15,7 @@ import { vmVolumes } from '@n3x/core/model/vm';
 import { whyCannotSend } from '../../../drivers/notify/readiness.ts';
 import { bad, ok, warn } from '../survey/check-result.ts';
 import type { Check } from '../survey/survey.ts';
+import { targetFiles } from './target-files.ts';
 
 function copies(kind: CopyKind): Check {
   return ({ subject: { running } }) => {
@@ -56,15 +57,20 @@ const volumes: Check = ({ subject: { running } }) => {
   return found.length > 0 ? found : [ok('this host has reported no volumes that differ from the recovered state')];
 };
 
-const targets: Check = ({ subject: { running } }) => {
-  const state = running?.state;
+const targets: Check = async (survey) => {
+  const state = survey.subject.running?.state;
   if (state === undefined) return [];
+  const ofFiles = await Promise.all([...state.table('backuptarget').all()].map((one) => targetFiles(survey, one)));
   const ofTargets = [...state.table('backuptarget').all()].flatMap((target) => {
     const found = [...targetWarnings(target)].map(({ message }) => warn(`backup target ${target.name}: ${message}`));
     return found.length > 0 ? found : ok('no job has reported damage in a backup target, or a failed prune');
   });
   const ofSchedules = [...followUpWarnings(state, Date.now())];
-  return [...ofTargets, ...ofSchedules.map(({ name, message }) => warn(`backup schedule ${name}: ${message}`))];
+  return [
+    ...ofFiles,
+    ...ofTargets,
+    ...ofSchedules.map(({ name, message }) => warn(`backup schedule ${name}: ${message}`)),
+  ];
 };
 
 const notify: Check = ({ subject: { running } }) => {

@@ -158,9 +158,11 @@ function imageOf({ source, sha256, arch, raw }: Values): object {
 }
 
 function protectionOf(settings: unknown): object {
-  const { keep, ...others }: Values = Object(settings);
+  const { keep, backup, ...others }: Values = Object(settings);
   const texts = pairTexts(keep === undefined ? others : { ...others, keep: retentionText(keep) });
-  return Object.fromEntries(Object.entries(parseProtection(texts)).filter(([, value]) => value !== null));
+  return Object.fromEntries(
+    Object.entries({ ...parseProtection(texts), backup }).filter(([, value]) => (value ?? null) !== null),
+  );
 }
 
 async function specOf(name: string, flags: Values): Promise<unknown> {

@@ -75,12 +75,13 @@ function ofMapping(mapping: Mapping): Values {
   return { pci: sorted(mapping.functions.map(({ address, id }) => [address, id])), rom: mapping.rom };
 }
 
-function ofProtection({ replicateSeconds, replicas, snapshotSeconds, retention }: Protection): Values {
+function ofProtection({ replicateSeconds, replicas, snapshotSeconds, retention, backup }: Protection): Values {
   return {
     replicate: replicateSeconds === 0 ? 'off' : replicateSeconds && secondsText(replicateSeconds),
     replicas,
     snapshots: snapshotSeconds && secondsText(snapshotSeconds),
     keep: retention && ofRetention(retention),
+    backup,
   };
 }
 

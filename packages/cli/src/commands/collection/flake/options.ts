@@ -120,6 +120,7 @@ const PROTECTION: readonly FlakeOption[] = [
   { name: 'replicas', type: { range: [1, REPLICAS_MAX] }, help: 'number of hosts with a replica' },
   { name: 'snapshots', type: 'duration', help: 'time between two scheduled snapshots' },
   { name: 'keep', type: 'retention', help: 'which scheduled snapshots to keep' },
+  { name: 'backup', type: 'bool', help: 'whether the backups of its VM have it (default: true)' },
 ];
 
 const EXTRA: FlakeOption = {

@@ -1,0 +1,45 @@
+/**
+ * The files that a user has given to `cluster restore`. They exist only on that host, so the target keeps its own, and this
+ * host uses the given ones in their place for as long as they are there.
+ */
+import { join } from 'node:path';
+import { parseJson } from '@n3x/core/base/json';
+import { same } from '@n3x/core/machine/state/difference';
+import { TARGET_FILES, type TargetSettings, targetSettingsSchema } from '@n3x/core/model/backup-target';
+import { z } from 'zod';
+import { writeFileAtomically } from '../base/atomic-file.ts';
+import { mkdir } from '../base/disk.ts';
+import { exists, readIfThere } from '../base/files.ts';
+import type { Target } from './restic-error.ts';
+
+const FILE = 'stand-ins.json';
+
+/** It holds only while the target has the settings `own`, so `backup target set` ends it. */
+const recordSchema = z.object({ name: z.string(), own: targetSettingsSchema, given: targetSettingsSchema });
+
+/** Stores the settings with which this host has opened a target. `directory` is that of its runs of restic. */
+export async function keepStandIns(
+  directory: string,
+  { name, settings }: Target,
+  given: TargetSettings,
+): Promise<void> {
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  await writeFileAtomically(join(directory, FILE), `${JSON.stringify({ name, own: settings, given })}\n`, 0o600);
+}
+
+/** The target with the files by which this host opens it. */
+export async function withStandIns(directory: string, target: Target): Promise<Target> {
+  const { name, settings } = target;
+  const record = recordSchema.safeParse(parseJson((await readIfThere(join(directory, FILE))) ?? '')).data;
+  if (record?.name !== name || !same(record.own, settings)) return target;
+  const mixed = { ...settings };
+  let isWhole = true;
+  for (const field of TARGET_FILES) {
+    const path = record.given[field];
+    if (path === undefined) continue;
+    if (await exists(path)) mixed[field] = path;
+    else isWhole = false;
+  }
+  // The user may have needed fewer files than the target names.
+  return { name, settings: isWhole ? record.given : mixed };
+}

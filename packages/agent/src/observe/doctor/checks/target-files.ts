@@ -1,0 +1,40 @@
+/** Checks that this host has what it needs to use each backup target. It asks no server. */
+import { join } from 'node:path';
+import { N3xError } from '@n3x/core/base/errors';
+import type { BackupTarget } from '@n3x/core/model/backup-target';
+import { accessTo } from '../../../backups/credentials.ts';
+import { resticDirectory } from '../../../backups/restic-host.ts';
+import { withStandIns } from '../../../backups/stand-ins.ts';
+import { exists } from '../../../base/files.ts';
+import { withDeadline } from '../../../base/waiting.ts';
+import { type CheckResult, ok, warn } from '../survey/check-result.ts';
+import type { Survey } from '../survey/survey.ts';
+
+/** A file may be on a NAS that hangs. */
+const FILES_MS = 5_000;
+
+async function problemOf({ settings }: Pick<BackupTarget, 'settings'>, host: string): Promise<string | undefined> {
+  const { repository } = settings;
+  const look = async (): Promise<string | undefined> => {
+    await accessTo(settings, host);
+    const isThere = !repository.startsWith('/') || (await exists(join(repository, 'config')));
+    return isThere ? undefined : `there is no repository at ${repository} on host ${host}: mount its disk`;
+  };
+  try {
+    return await withDeadline(look(), FILES_MS, 'reading its files', () => undefined);
+  } catch (error) {
+    if (error instanceof N3xError) return error.message;
+    throw error;
+  }
+}
+
+/** The verdict on the files of one target. */
+export async function targetFiles({ subject: { config } }: Survey, target: BackupTarget): Promise<CheckResult> {
+  const { name } = target;
+  const own = await problemOf(target, config.name);
+  const used = await withStandIns(resticDirectory(config.dataDir), target);
+  const problem = used === target ? own : await problemOf(used, config.name);
+  if (problem !== undefined) return warn(`this host cannot use backup target ${name}: ${problem}`);
+  if (own === undefined) return ok('this host can open the files of each backup target');
+  return warn(`backup target ${name} works here only with the files that were given to cluster restore: ${own}`);
+}

@@ -1,0 +1,74 @@
+/**
+ * The backups of templates. An image from a VM has no source from which it could come again, so each backup also stores
+ * the templates of its host that the target lacks. Since command format 8.
+ */
+import type { BackupJob } from '../../model/backup-job.ts';
+import { isLostIndex } from '../../model/cluster.ts';
+import { copyOn, type Image, imageIndex } from '../../model/image.ts';
+import type { Listing, Stored } from '../../model/stored-backup.ts';
+import { inForce } from '../in-force.ts';
+import type { ClusterState } from '../state/state.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { type BackupCommand, TEMPLATES_MAX } from './commands.ts';
+import { activeJobs } from './queue.ts';
+import { isOwn } from './stored.ts';
+
+/** The id of an image, and that of its backup. */
+export type SavedTemplate = NonNullable<BackupCommand<'backupEnd'>['templates']>[number];
+
+function backupIn({ backups }: Image, target: string | undefined): string | undefined {
+  return backups?.find((one) => one.target === target)?.id;
+}
+
+/** The templates that a job must store unless its target has them. With `checks`, also those that the log knows there. */
+export function templatesFor(state: ClusterState, job: BackupJob, checks: boolean): Image[] {
+  const { hostId, target, index } = job;
+  const held = [...state.table('image').all()].filter(
+    (one) => one.source.type === 'vm' && copyOn(one, hostId)?.isWhole,
+  );
+  if (held.length === 0 || !inForce(state, 8)) return [];
+  // The holders begin their nightly backups at the same time, and one upload is enough.
+  const earlier = activeJobs(state).filter(
+    (one) => one.type === job.type && one.target === target && one.state === 'running' && one.index < index,
+  );
+  const lacking = held.filter(
+    (image) => backupIn(image, target) === undefined && !earlier.some((one) => copyOn(image, one.hostId)?.isWhole),
+  );
+  const known = checks ? held.filter((image) => backupIn(image, target) !== undefined) : [];
+  return [...lacking, ...known].slice(0, TEMPLATES_MAX);
+}
+
+/** The backups that this cluster has made of its images. Of several, all hosts choose the same one. */
+export function savedTemplates(state: ClusterState, templates: readonly Stored[]): SavedTemplate[] {
+  const own = templates.filter((one) => isOwn(state, one)).sort((a, b) => (a.id < b.id ? 1 : -1));
+  return [...new Map(own.map(({ vmUid, id }) => [vmUid, { image: vmUid, backup: id }])).values()];
+}
+
+function putBackup(tx: Transaction, image: Image, target: string, id: string | undefined): void {
+  if (backupIn(image, target) === id) return;
+  const { backups: before = [], ...rest } = image;
+  const backups = [...(id === undefined ? [] : [{ target, id }]), ...before.filter((one) => one.target !== target)];
+  tx.put<Image>(backups.length === 0 ? rest : { ...rest, backups });
+}
+
+/** Records that a target has these templates. */
+export function noteTemplates(tx: Transaction, target: string, saved: readonly SavedTemplate[] = []): void {
+  for (const image of saved.length === 0 ? [] : [...tx.state.table('image').all()]) {
+    const id = saved.find((one) => one.image === image.id)?.backup;
+    if (id !== undefined && image.content !== undefined) putBackup(tx, image, target, id);
+  }
+}
+
+/** For a target that is removed. */
+export function forgetTemplates(tx: Transaction, target: string): void {
+  for (const image of [...tx.state.table('image').all()]) putBackup(tx, image, target, undefined);
+}
+
+/** The ids of the backups whose image was deleted. An image that a recovery has lost was not deleted. */
+export function expiredTemplates(state: ClusterState, target: string, { templates = [] }: Listing): string[] {
+  if (state.table('backuptarget').get(target)?.unreadable !== undefined) return [];
+  const living = new Set([...state.table('image').all()].map(({ id }) => id));
+  return templates
+    .filter((one) => isOwn(state, one) && !living.has(one.vmUid) && !isLostIndex(state.cluster, imageIndex(one.vmUid)))
+    .map(({ id }) => id);
+}
