@@ -69,7 +69,7 @@ const starts = await startsOf(`dir=${path('tpm')}`);
 const exported = incusExport(DISK, emptyVariables(), await readFile(path('tpm/tpm2-00.permall')));
 const packed = gzipSync(exported);
 const files = {
-  '101.conf': PROXMOX,
+  '101.conf': PROXMOX.replace('disk-1,size=1M', 'disk-1,backup=0,size=1M\nprotection: 1\ntags: prod'),
   'a.raw': DISK,
   'vars.fd': emptyVariables(),
   'bad.vmdk': 'text',
@@ -124,6 +124,12 @@ t.test('a disk that changes during the import is refused', async (t) => {
 t.test('a VM of Proxmox arrives stopped, with its disks, variables, TPM and MAC', async (t) => {
   t.match(await ok(`${IMPORT}=b.qcow2`), /vm books-office: imported on n1, and stays stopped/);
   t.match(await host.vm('books-office'), { power: 'stopped', allocation: { macs: [MAC] } });
+  const { annotations, spec, volumes = [], protected: isProtected } = await host.vm('books-office');
+  t.strictSame([annotations, spec.labels, isProtected], [{ notes: 'Accounting' }, { prod: 'true' }, true]);
+  t.strictSame(
+    volumes.flatMap(({ name, protection }) => (protection?.backup === false ? name : [])),
+    ['sata0'],
+  );
   for (const [name, content] of Object.entries({ scsi1: DISK, sata0: DISK, 'n3x-efi': emptyVariables() })) {
     t.ok((await readFile(await fileOf('books-office', name))).subarray(0, content.length).equals(content), name);
   }

@@ -19,6 +19,8 @@ export interface ForeignDisk extends Part {
   readonly bytes?: number | undefined;
   /** Why the file at `path` is not enough, like `has a backing file`. */
   readonly obstacle?: string | undefined;
+  /** Whether it stays out of backups. */
+  readonly isExcluded?: boolean;
 }
 
 /** A network card. */
@@ -59,6 +61,11 @@ export interface ForeignVm {
   readonly hadCloudInit: boolean;
   /** Whether it ran, or was suspended, when the configuration was written. */
   readonly wasRunning: boolean;
+  /** What its owner has written about it. */
+  readonly description?: string | undefined;
+  readonly tags?: readonly string[];
+  /** Whether it is protected against deletion. */
+  readonly isProtected?: boolean;
   /** Settings that n3x leaves out. They are without their values, which may be passwords. */
   readonly dropped: readonly string[];
 }
@@ -120,6 +127,3 @@ export function otherOptions(device: string, options: Iterable<string>, known: R
   const others = [...options].filter((one) => !known.test(one));
   return others.length === 0 ? [] : [`options of ${device} (${others.join(', ')})`];
 }
-
-/** What replaces the protection against deletion. */
-export const PROTECTION = '(use `n3xctl vm protect`)';

@@ -14,7 +14,7 @@ import { inputName } from '../../terminal/text-input.ts';
 import type { ByteReader } from './byte-reader.ts';
 import { findContents } from './contents.ts';
 import type { Findings, ForeignVm } from './foreign-vm.ts';
-import { nameLike, type Plan, planImport } from './plan.ts';
+import { addressNotes, nameLike, type Plan, planImport } from './plan.ts';
 import { readOriginal } from './read.ts';
 import { chooseHost, claimName, transfer } from './transfer.ts';
 
@@ -41,7 +41,11 @@ function nameOf(context: Context, { name: own }: ForeignVm, file: string, { as }
   return name;
 }
 
-function planText(title: string, { spec, contents }: Plan, { changed, dropped }: Findings): string {
+function planText(
+  title: string,
+  { spec, contents, excluded, annotations, isProtected }: Plan,
+  { changed, dropped }: Findings,
+): string {
   const { volumes, interfaces, boot } = spec.source;
   const rows = {
     VM: [title],
@@ -51,9 +55,14 @@ function planText(title: string, { spec, contents }: Plan, { changed, dropped }:
     CPU: spec.cpu === undefined ? [] : [spec.cpu],
     Volume: volumes.map(({ name, sizeMib, bus }) => {
       const from = contents.get(name)?.shown;
-      return `${name}, ${formatMemory(sizeMib)}${bus ? ` on ${bus}` : ''}, ${from ? `from ${from}` : 'new'}`;
+      return `${name}, ${formatMemory(sizeMib)}${bus ? ` on ${bus}` : ''}, ${from ? `from ${from}` : 'new'}${excluded.includes(name) ? ', excluded from backups' : ''}`;
     }),
     Interface: interfaces.map(({ mac }) => `${boot.nic}, ${mac ?? 'with a new MAC'}`),
+    Label: Object.entries(spec.labels ?? {}).map((pair) => pair.join('=')),
+    Kept: [
+      ...(annotations['notes'] ? ['its description, as notes'] : []),
+      ...(isProtected ? ['its protection against deletion'] : []),
+    ],
     Changed: changed,
     Dropped: dropped,
   };
@@ -74,8 +83,6 @@ function refuseProblems(file: string, found: readonly string[]): void {
 }
 
 function start(context: Context, name: string) {
-  // `--timeout` does not count the transfer.
-  context.restartClock();
   return context.call('startVm', { params: { name } }).catch((error: unknown) => {
     if (!(error instanceof N3xError)) throw error;
     throw new CommandFailure(error.code, error.message, {
@@ -83,6 +90,17 @@ function start(context: Context, name: string) {
       cause: error,
     });
   });
+}
+
+/** The networks, if the VM is on one and the user may list them. */
+async function networksFor(context: Context, { spec }: Plan) {
+  if (!spec.source.interfaces.some((one) => 'network' in one)) return [];
+  try {
+    return (await context.call('listNetworks')).items;
+  } catch (error) {
+    if (error instanceof N3xError && error.code === 'N3X_FORBIDDEN') return [];
+    throw error;
+  }
 }
 
 /** Chooses the host. A VM gives up its CPU if only that keeps it out of the cluster. */
@@ -120,6 +138,7 @@ export async function importForeign(
   if (flags.strict && problems.length === 0)
     problems.push(...differences.map((one) => `${one} (allowed without --strict)`));
   refuseProblems(file, problems);
+  notes.push(...addressNotes(plan, await networksFor(context, plan)));
   if (!context.structured && !context.quiet) context.write(planText(`${name}, from ${original.from}`, plan, findings));
   context.warn([...(context.quiet ? differences : []), ...notes].map(printable));
   await claimName(context, name, flags.dryRun === true);
@@ -130,7 +149,9 @@ export async function importForeign(
     const text = () => `vm ${name}: would be imported on ${host}; nothing was changed\n`;
     return await context.show({ ...told, spec }, { names: [name], text });
   }
-  const stopped = await transfer(context, name, { ...plan, spec }, host);
+  const { vm: stopped, notes: lacking } = await transfer(context, name, { ...plan, spec }, host);
+  context.warn(lacking);
+  told.notes.push(...lacking);
   const { vm } = flags.asksForStart ? await start(context, name) : { vm: stopped };
   const next = flags.asksForStart ? 'starts' : `stays stopped; when the original is off: n3xctl vm start ${name}`;
   const text = () => `vm ${name}: imported${vm.hostName === null ? '' : ` on ${vm.hostName}`}, and ${next}\n`;

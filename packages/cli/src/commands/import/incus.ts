@@ -18,14 +18,13 @@ import {
   otherOptions,
   PASSED,
   type Part,
-  PROTECTION,
   propertiesOf,
   RAW_QEMU,
 } from './foreign-vm.ts';
 
 const WAY_OUT = 'use the output of `incus config show NAME --expanded`';
 /** Keys that are read here, or are only records of Incus. */
-const KNOWN = /^(?:(?:volatile|image)\..*|limits\.(?:cpu|memory)|security\.(?:secureboot|csm))$/;
+const KNOWN = /^(?:(?:volatile|image)\..*|limits\.(?:cpu|memory)|security\.(?:secureboot|csm|protection\.delete))$/;
 const BUSES = new Map([
   ['virtio-scsi', 'scsi'],
   ['virtio-blk', 'virtio'],
@@ -166,10 +165,8 @@ export function readIncus(text: string, directory?: string): ForeignVm {
   const [tpm] = ofType('tpm');
   const dropped = [
     ...(snapshots ?? []).map(({ name }) => `snapshot ${name}`),
-    ...(instance.description ? ['description'] : []),
     ...Object.keys(config)
       .filter((key) => !KNOWN.test(key))
-      .map((key) => (key === 'security.protection.delete' ? `${key} ${PROTECTION}` : key))
       .map((key) => (key.startsWith('raw.qemu') ? `${key} ${RAW_QEMU}` : key)),
     ...cards
       .filter((card) => !devices.some(([key]) => key === card))
@@ -211,6 +208,8 @@ export function readIncus(text: string, directory?: string): ForeignVm {
       drives.some(([, { source }]) => source === 'cloud-init:config') ||
       Object.keys(config).some((key) => /^cloud-init\.|^user\.(?:\w+-data|network-config)$/.test(key)),
     wasRunning: config['volatile.last_state.power'] === 'RUNNING' || isOn(instance.stateful),
+    description: instance.description,
+    isProtected: isOn(config['security.protection.delete']),
     dropped,
   };
 }

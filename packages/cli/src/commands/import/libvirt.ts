@@ -20,7 +20,7 @@ type Element = XmlElement | undefined;
 /** Elements that are read here, that only concern libvirt's host, or that every VM of n3x has. */
 const KNOWN = {
   domain:
-    /^(?:name|uuid|hwuuid|metadata|memory|currentMemory|vcpu|os|features|cpu|clock|on_\w+|pm|devices|resource|seclabel)$/,
+    /^(?:name|title|description|uuid|hwuuid|metadata|memory|currentMemory|vcpu|os|features|cpu|clock|on_\w+|pm|devices|resource|seclabel)$/,
   os: /^(?:type|loader|nvram|firmware|boot)$/,
   features: /^(?:acpi|apic|pae|smm|hyperv)$/,
   devices: /^(?:emulator|disk|interface|controller|tpm|rng)$/,
@@ -262,6 +262,7 @@ export function readLibvirt(text: string): ForeignVm {
     tpm: tpmOf(devices, uuidAt(domain, 'uuid'), dropped),
     hadCloudInit: all(devices, 'disk').some((one) => /cloud-?init|cidata|seed/i.test(at(one, 'source@file') ?? '')),
     wasRunning: Number(at(domain, '@id')) > 0,
+    description: [at(domain, 'title'), at(domain, 'description')].filter(Boolean).join('\n\n'),
     dropped,
   };
 }

@@ -2,12 +2,13 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { bootProblem } from '@n3x/core/model/boot-rules';
+import { networkSpecSchema } from '@n3x/core/model/network';
 import { inlineSourceSchema } from '@n3x/core/model/vm';
 import t from 'tap';
 import { ByteReader } from './byte-reader.ts';
 import { findContents } from './contents.ts';
 import type { Findings } from './foreign-vm.ts';
-import { type Choices, planImport } from './plan.ts';
+import { addressNotes, type Choices, planImport } from './plan.ts';
 import { readOriginal } from './read.ts';
 import { emptyVariables, INCUS, incusExport, LIBVIRT, MAC, PROXMOX, UUID } from './test-files.ts';
 
@@ -42,11 +43,12 @@ t.test('plans', async (t) => {
     const findings: Findings = { dropped: [], changed: [], notes: [], problems: [] };
     const original = await read(content);
     const found = await findContents(original, disks.split(' ').filter(Boolean), cwd, findings);
-    const { spec, contents } = planImport(original.vm, found, choices, findings);
+    const planned = planImport(original.vm, found, choices, findings);
+    const { spec, contents } = planned;
     const problem = bootProblem(inlineSourceSchema.parse(spec.source));
     if (problem !== undefined) throw new Error(problem);
     const layout = spec.source.volumes.map(({ name, bus }) => `${name}:${bus ?? contents.has(name)}`).join(' ');
-    return { ...spec, ...spec.source, ...findings, layout, contents };
+    return { ...spec, ...spec.source, ...findings, ...planned, layout };
   };
 
   const proxmox = await plan(PROXMOX, 'scsi1=a.raw sata0=b.raw efidisk0=vars.fd tpmstate0=tpm', {
@@ -62,14 +64,42 @@ t.test('plans', async (t) => {
   t.same(proxmox.dropped, [
     'pending changes',
     'snapshot before',
-    'description',
     'cipassword',
     'CD-ROM ide2 (local:iso/setup.iso)',
     'options of scsi1 (iothread)',
     'options of net0 (firewall)',
     'VLAN 20 of net0 (its --net must lead to that VLAN)',
   ]);
-  t.match((await plan('scsi0: x:1\nprotection: 1', 'scsi0=a.raw')).dropped, [/vm protect/]);
+
+  await t.test('notes, tags, the protection and excluded disks stay', async (t) => {
+    const text =
+      '#Gr%C3%BC%C3%9Fe%3A 100%\n#\n#  two\nscsi0: x:1\nscsi1: x:2,backup=0\nprotection: 1\ntags: prod;c++;_\n[old]\n#no';
+    const kept = await plan(text, 'scsi0=a.raw scsi1=b.raw');
+    t.strictSame(
+      [kept.annotations, kept.labels, kept.isProtected, kept.excluded],
+      [{ notes: 'Grüße: 100%\n\n  two' }, { prod: 'true', 'c-plus-plus': 'true' }, true, ['scsi1']],
+    );
+    t.strictSame(kept.dropped, ['snapshot old', 'tag _ (a label needs a letter or a digit)']);
+    const long = await plan(`description: a%0A${'b'.repeat(4093)}😀\nscsi0: x:1\nprotection: 0`, 'scsi0=a.raw');
+    t.strictSame([long.annotations['notes-2'], long.isProtected, long.dropped], ['😀', false, []]);
+    const domain = LIBVIRT.replace('</name>', '</name><title>Mail</title><description>a &amp; b</description>');
+    t.strictSame((await plan(domain)).annotations, { notes: 'Mail\n\na & b' });
+  });
+
+  await t.test('the advice on a fixed address fits the network', async (t) => {
+    const networks = [
+      { name: 'lan', spec: networkSpecSchema.parse({ ipv4: { subnet: '10.0.0.0/24' } }) },
+      { name: 'home', spec: networkSpecSchema.parse({ link: { bridge: 'br0' } }) },
+    ];
+    const advice = async (net: string) =>
+      addressNotes(await plan('scsi0: x:1\nnet0: virtio', 'scsi0=a.raw', { net: [net] }), networks).join();
+    t.match(await advice('lan'), /--net network=lan,address=IP/);
+    t.equal(await advice('network=lan,address=10.0.0.5'), '');
+    t.match(await advice('home'), /^a fixed address of the guest keeps working on home, .*your router$/);
+    t.equal(await advice('bridge:br0'), '');
+    t.match(await advice('user'), /by DHCP/);
+  });
+
   const withCpu = (line: string) => plan(`scsi0: x:1\ncpu: ${line}`, 'scsi0=a.raw');
   t.equal((await withCpu('x86-64-v3,flags=+pcid;-aes,hidden=1,level=30')).cpu, 'x86-64-v3,+pcid,-aes,level=30,kvm=off');
   t.same((await withCpu('host,phys-bits=40,flags=+nested-virt')).dropped, ['options of cpu (phys-bits, +nested-virt)']);
@@ -133,7 +163,7 @@ t.test('plans', async (t) => {
     const { contents, problems, dropped } = await plan(`${disks}\n#qmdump#map:scsi0:drive-scsi0:local:qcow2:`);
     t.hasStrict(contents.get('scsi0'), { from: `${cwd}/disk-drive-scsi0.raw`, isRaw: true });
     t.match(problems, [/scsi1 .*the backup lacks it/]);
-    t.same(dropped, ['options of scsi1 (backup)']);
+    t.same(dropped, []);
   });
 
   await t.test('cards keep the order that the guest saw, or the plan tells', async (t) => {

@@ -9,9 +9,11 @@ import {
   TPM_VOLUME,
 } from '@n3x/core/model/boot-limits';
 import { macProblem, plainMac } from '@n3x/core/model/mac';
+import type { NetworkSpec } from '@n3x/core/model/network';
 import { INTERFACES_MAX, type VmSpecInput, VOLUMES_MAX, type Volume } from '@n3x/core/model/vm';
 import { type InterfaceInput, namesMac, parseInterface } from '../../sdk/requests/network.ts';
 import type { Content } from './contents.ts';
+import { annotationsOf, type Extras, labelsOf } from './extras.ts';
 import { type Findings, type ForeignVm, MIB } from './foreign-vm.ts';
 
 /** What the user has chosen. */
@@ -22,7 +24,7 @@ export interface Choices {
 }
 
 /** A VM to create. Its volumes name no images yet. */
-export interface Plan {
+export interface Plan extends Extras {
   readonly spec: VmSpecInput & {
     source: { kind: 'inline'; volumes: Volume[]; interfaces: InterfaceInput[]; boot: Boot };
   };
@@ -52,8 +54,9 @@ function volumesOf(vm: ForeignVm, found: ReadonlyMap<string, Content>, { pool }:
     });
     if (content !== undefined) contents.set(volume.name, content);
   };
+  const excluded: string[] = [];
   const free: Record<Boot['diskBus'], number> = { virtio: VOLUMES_MAX, scsi: VOLUMES_MAX, ...DISK_PORTS };
-  for (const { key, bus: was } of vm.disks.filter((one) => found.has(one.key))) {
+  for (const { key, bus: was, isExcluded } of vm.disks.filter((one) => found.has(one.key))) {
     // Every system has a driver for SATA, apart from the kernels of Linux for clouds.
     const choices = [
       ...DISK_BUSES.filter((one) => one === was),
@@ -66,10 +69,9 @@ function volumesOf(vm: ForeignVm, found: ReadonlyMap<string, Content>, { pool }:
         `${key} moves from ${was} to ${bus === 'scsi' ? 'virtio-scsi' : bus}: the guest needs that driver`,
       );
     const name = nameLike(key, 'disk').replace(/^n3x-/, 'disk-');
-    add(
-      { name: contents.has(name) ? `${name}-${volumes.length}` : name, sizeMib: 1, fsType: 'none', bus },
-      found.get(key),
-    );
+    const unique = contents.has(name) ? `${name}-${volumes.length}` : name;
+    add({ name: unique, sizeMib: 1, fsType: 'none', bus }, found.get(key));
+    if (isExcluded) excluded.push(unique);
   }
   if (vm.firmware !== 'bios') add(EFI_VOLUME, vm.variables && found.get(vm.variables.key));
   if (vm.tpm !== undefined) add(TPM_VOLUME, found.get(vm.tpm.key));
@@ -85,7 +87,7 @@ function volumesOf(vm: ForeignVm, found: ReadonlyMap<string, Content>, { pool }:
       `it needs ${volumes.length} volumes, and a VM has at most ${VOLUMES_MAX}: leave disks out with --disk KEY=none`,
     );
   }
-  return { volumes, contents };
+  return { volumes, contents, excluded };
 }
 
 function networkOf({ nics }: ForeignVm, { net, newMacs }: Choices, { problems, changed, dropped, notes }: Findings) {
@@ -121,12 +123,21 @@ function networkOf({ nics }: ForeignVm, { net, newMacs }: Choices, { problems, c
   });
   if (interfaces.length > INTERFACES_MAX)
     problems.push(`a VM has at most ${INTERFACES_MAX} interfaces: leave the others out with --net none`);
-  if (interfaces.some((one) => 'network' in one && one.ipv4 === undefined)) {
-    notes.push(
-      'if the guest has a fixed address, add ,address=IP to its --net: a network lets no other address through',
-    );
-  }
   return { interfaces, nic };
+}
+
+/** What a guest with a fixed address needs on each of its networks. `networks` are those that the user may see. */
+export function addressNotes({ spec }: Plan, networks: readonly { name: string; spec: NetworkSpec }[]): string[] {
+  const notes = spec.source.interfaces.flatMap((one) => {
+    if (one.type === 'user') return 'with --net user, the guest must get its address by DHCP';
+    const network = 'network' in one && one.ipv4 === undefined && networks.find(({ name }) => name === one.network);
+    if (!network) return [];
+    const { name } = network;
+    return network.spec.link?.bridge === undefined
+      ? `if the guest has a fixed address, name it with --net network=${name},address=IP: n3x gives out the addresses of ${name}`
+      : `a fixed address of the guest keeps working on ${name}, but \`vm ssh\`, probes and published ports need one from DHCP: reserve it in your router`;
+  });
+  return [...new Set(notes)];
 }
 
 function machineOf(vm: ForeignVm, hasKeys: boolean | undefined, { changed, dropped, notes }: Findings) {
@@ -158,7 +169,7 @@ export function planImport(
   const { dropped, changed, notes, problems } = findings;
   for (const [text, { length }] of Map.groupBy(vm.dropped, String))
     dropped.push(length > 1 ? `${length} times ${text}` : text);
-  const { volumes, contents } = volumesOf(vm, found, choices, findings);
+  const { volumes, contents, excluded } = volumesOf(vm, found, choices, findings);
   const { interfaces, nic } = networkOf(vm, choices, findings);
   const diskBus = volumes[0]?.bus;
   const bootsFromNet = vm.bootsFromNet && interfaces.length > 0;
@@ -186,8 +197,10 @@ export function planImport(
     notes.push(
       'new variables enforce Secure Boot: for an unsigned system, use `n3xctl vm update --firmware uefi` before its first start',
     );
+  const labels = labelsOf(vm, findings);
   const spec: Plan['spec'] = {
     source: { kind: 'inline', volumes, interfaces, boot },
+    ...(Object.keys(labels).length > 0 && { labels }),
     vcpu: vm.vcpu,
     memoryMib: vm.memoryMib,
     ...SYSTEM_TIMEOUTS,
@@ -196,5 +209,5 @@ export function planImport(
     readiness: { type: 'process' },
     restart: { policy: 'on-failure' },
   };
-  return { spec, contents };
+  return { spec, contents, excluded, annotations: annotationsOf(vm, findings), isProtected: vm.isProtected === true };
 }

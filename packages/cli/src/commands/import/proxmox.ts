@@ -12,7 +12,6 @@ import {
   otherOptions,
   PASSED,
   type Part,
-  PROTECTION,
   propertiesOf,
   RAW_QEMU,
 } from './foreign-vm.ts';
@@ -25,13 +24,14 @@ const MODEL = /^(?:virtio|e1000.*|i8255\w+|ne2k_\w+|pcnet|rtl8139|vmxnet3)$/;
 const CLOUD_INIT = /[:/](?:vm-\d+-)?cloudinit(?:\.(?:raw|qcow2?|qed|vmdk|cloop))?(?:,|$)/;
 /** Keys that are read here, that are only records of Proxmox, or whose device every VM of n3x has. */
 const KNOWN =
-  /^(?:(?:ide|scsi|virtio|sata|net)\d+|name|arch|sockets|smp|cores|vcpus|cpu|memory|ostype|localtime|bios|machine|smbios1|boot|bootdisk|scsihw|efidisk0|tpmstate0|digest|meta|parent|agent|tablet|rng0)$/;
+  /^(?:(?:ide|scsi|virtio|sata|net)\d+|name|arch|sockets|smp|cores|vcpus|cpu|memory|ostype|localtime|bios|machine|smbios1|boot|bootdisk|scsihw|efidisk0|tpmstate0|tags|protection|digest|meta|parent|agent|tablet|rng0)$/;
 /** Settings that ask for what n3x does anyway. */
 const SAME = ['numa 0', 'balloon 0', 'kvm 1', 'acpi 1', 'onboot 0', 'serial0 socket', 'vga std'];
 
 /** The current settings. The sections after them are snapshots, and changes that the guest has not seen yet. */
-function settingsOf(text: string, dropped: string[]): Settings {
+function settingsOf(text: string, dropped: string[]): { settings: Settings; description: string } {
   const settings = new Map<string, string>();
+  const lines: string[] = [];
   let isCurrent = true;
   for (const [at, line] of text
     .split('\n')
@@ -45,19 +45,23 @@ function settingsOf(text: string, dropped: string[]): Settings {
     }
     if (!isCurrent || line === '' || /^#(?:qm|vz)dump#/.test(line)) continue;
     const [, key, value = ''] = line.startsWith('#')
-      ? ['', 'description']
+      ? ['', 'description', line.slice(1)]
       : (/^([a-z][\w.-]*):\s*(.*)$/.exec(line) ?? []);
     if (key === undefined)
       throw new UsageError(`line ${at + 1} is not "key: value": use the output of \`qm config ID --current\``);
-    if (key !== 'description' && (settings.get(key) ?? value) !== value)
-      dropped.push(`an earlier ${key} (line ${at + 1} replaces it)`);
-    settings.set(key, value);
+    if ((settings.get(key) ?? value) !== value) dropped.push(`an earlier ${key} (line ${at + 1} replaces it)`);
+    if (key === 'description') lines.push(value);
+    else settings.set(key, value);
   }
-  return settings;
+  return { settings, description: decoded(lines.join('\n')) };
+}
+
+/** Proxmox writes some bytes of a description as `%3A`. A file from an editor may have any other `%`. */
+function decoded(text: string): string {
+  return text.replace(/(?:%[0-9a-f]{2})+/gi, (bytes) => Buffer.from(bytes.replaceAll('%', ''), 'hex').toString());
 }
 
 function leftOut(key: string, value: string): string {
-  if (key === 'protection' && isOn(value)) return `${key} ${PROTECTION}`;
   if (/^unused\d+$/.test(key)) return `detached disk ${key} (${value})`;
   if (/^virtiofs\d+$/.test(key)) return `shared directory ${key}`;
   if (/^(?:hostpci|usb)\d+$/.test(key) && !value.includes('spice')) return `${key} ${PASSED}`;
@@ -91,10 +95,11 @@ function disksOf(settings: Settings, dropped: string[]): ForeignDisk[] {
         dropped.push(`CD-ROM ${key} (${volume})`);
         return [];
       }
-      dropped.push(...otherOptions(key, options.keys(), /^(?:file|volume|size|format|media|discard)$/));
+      dropped.push(...otherOptions(key, options.keys(), /^(?:file|volume|size|format|media|discard|backup)$/));
       const [, size, unit] = /^(\d+(?:\.\d+)?)([KMGT])?$/.exec(options.get('size') ?? '') ?? [];
       return {
         ...part,
+        isExcluded: !isOn(options.get('backup') ?? '1'),
         bus: bus === 'scsi' && !controller.startsWith('virtio-scsi') ? controller : bus,
         format: options.get('format') ?? /\.(qcow2|vmdk)$/.exec(volume)?.[1] ?? 'raw',
         bytes: size === undefined ? undefined : Number(size) * 1024 ** 'BKMGT'.indexOf(unit ?? 'B'),
@@ -194,7 +199,7 @@ function withBackupFiles(vm: ForeignVm, text: string, directory: string | undefi
 /** The configuration of an unpacked backup is in `directory`, with its disks. Throws `UsageError`. */
 export function readProxmox(text: string, directory?: string): ForeignVm {
   const dropped: string[] = [];
-  const settings = settingsOf(text, dropped);
+  const { settings, description } = settingsOf(text, dropped);
   if (settings.has('rootfs')) throw container();
   checkArchitecture(settings.get('arch'));
   for (const [key, value] of settings)
@@ -227,6 +232,13 @@ export function readProxmox(text: string, directory?: string): ForeignVm {
     tpm: tpmOf(settings, dropped),
     hadCloudInit: [...settings.values()].some((value) => CLOUD_INIT.test(value)),
     wasRunning: settings.has('vmstate'),
+    description,
+    tags:
+      settings
+        .get('tags')
+        ?.split(/[;,\s]+/)
+        .filter(Boolean) ?? [],
+    isProtected: isOn(settings.get('protection')),
     dropped,
   };
   return withBackupFiles(vm, text, directory);

@@ -14,12 +14,19 @@ import { follow } from '../../wait/poll.ts';
 import { waitForVm } from '../../wait/vm-wait.ts';
 import { uploadImage } from '../image/upload.ts';
 import { checkUnchanged } from './contents.ts';
+import { describe, protect } from './extras.ts';
 import { MIB } from './foreign-vm.ts';
 import type { Plan } from './plan.ts';
 
 /** In ms: the time for creating the volumes, and how long their host may keep failing. */
 const VOLUMES_MS = 24 * 3_600_000;
 const TROUBLE_MS = 60_000;
+
+/** A complete VM, and notes about the settings that it has not got. */
+interface Imported {
+  readonly vm: VmView;
+  readonly notes: readonly string[];
+}
 
 function prefixOf(name: string): string {
   return `import-${createHash('sha256').update(name).digest('hex').slice(0, 10)}-`;
@@ -130,7 +137,8 @@ function waitForVolumes(context: Context, { name, uid }: VmView): Promise<VmView
   });
 }
 
-async function create(context: Context, name: string, { spec, contents }: Plan, host: string, prefix: string) {
+async function create(context: Context, name: string, plan: Plan, host: string, prefix: string): Promise<Imported> {
+  const { spec, contents } = plan;
   const volumes = [...spec.source.volumes];
   for (const [at, volume] of volumes.entries()) {
     const content = contents.get(volume.name);
@@ -159,14 +167,20 @@ async function create(context: Context, name: string, { spec, contents }: Plan, 
   const { vm } = await context.call('createVm', {
     body: { name, spec: { ...spec, source: { ...spec.source, volumes } }, power: 'stopped' },
   });
-  if (contents.size === 0) return vm;
-  // The scheduler gives a stopped VM no host, and only a host creates volumes.
-  await context.call('placeVm', { params: { name }, body: { host } });
-  return await waitForVolumes(context, vm);
+  const notes = await describe(context, vm, plan);
+  if (contents.size > 0) {
+    // The scheduler gives a stopped VM no host, and only a host creates volumes.
+    await context.call('placeVm', { params: { name }, body: { host } });
+    await waitForVolumes(context, vm);
+  }
+  // `--timeout` does not count the transfer.
+  context.restartClock();
+  notes.push(...(await protect(context, name, plan)));
+  return { vm: await context.call('getVm', { params: { name } }), notes };
 }
 
 /** Creates the stopped VM with its volumes on `host`. It leaves no image, and after a failure no unfinished VM. */
-export async function transfer(context: Context, name: string, plan: Plan, host: string): Promise<VmView> {
+export async function transfer(context: Context, name: string, plan: Plan, host: string): Promise<Imported> {
   using _ = context.terminal.delayExit?.();
   const prefix = `${prefixOf(name)}${randomBytes(3).toString('hex')}-`;
   try {
