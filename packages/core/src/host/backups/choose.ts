@@ -47,8 +47,8 @@ function dueFor(
   if (schedules.length === 0 || backups.some(isYoung)) return undefined;
   // Each job holds a snapshot, so none is asked for that would only wait for a place.
   const taken = backups.filter((job) => job.starts > 0 || !isLarge(state.vm(job.vm), job)).length;
-  const waiting = [...state.waiting].flatMap((name) => state.vm(name) ?? []);
-  const vms = [...state.vmsOnHost(hostId), ...waiting].filter(
+  const parked = [...state.indexes.unassignedWithData].flatMap((name) => state.vm(name) ?? []);
+  const vms = [...state.vmsOnHost(hostId), ...parked].filter(
     (vm) => dataHostId(vm) === hostId && (taken === 0 || taken + Number(isLarge(vm, { target })) < BACKUPS_MAX),
   );
   for (const schedule of schedules) {

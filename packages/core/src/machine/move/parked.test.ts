@@ -1,6 +1,7 @@
 import t from 'tap';
 import { drainProgress } from '../../control/drain-progress.ts';
 import { planMoves } from '../../control/moves.ts';
+import { chooseJobs } from '../../host/backups/choose.ts';
 import { moveOf } from '../../model/move.ts';
 import { type Vm, type VmSpecInput, vmSpecSchema, vmVolumes } from '../../model/vm.ts';
 import { explainUnplaceable } from '../../scheduler/feasible.ts';
@@ -78,6 +79,16 @@ for (const power of ['stopped', 'running'] as const) {
     t.equal(lab.state.load(2).memoryMib, 0);
   });
 }
+
+t.test('the host of its data asks for its scheduled backups', async (t) => {
+  const lab = new Lab('stopped');
+  lab.run({ type: 'backupTargetAdd', name: 'vault', settings: { repository: '/vault', keyFile: '/key' } });
+  const settings = { target: 'vault', select: {}, at: ['02:30'], timeZone: 'UTC', keep: { last: 1 } };
+  lab.run({ type: 'backupScheduleAdd', name: 'nightly', settings });
+  const { state, wallMs } = lab;
+  const { due } = chooseJobs({ state, hostId: 2, wallMs, active: [], isBegun: () => false, slotMs: () => wallMs });
+  t.match([lab.old.assignment, due.get('vault')], [null, { name: 'old', schedule: 'nightly' }]);
+});
 
 t.test('one that cannot move is named, and the advice leads to a migration', async (t) => {
   const lab = new Lab('running', { failover: 'stay' });
