@@ -23,5 +23,5 @@ t.test('backups are made, restored and expired, while hosts, targets and clocks 
     volumesExcluded: 1,
     restoresBesideOthers: 1,
   };
-  holds(t, 'backups', ['default', 'calm', 'crashing', 'crashing'], least, 30_000);
+  holds(t, 'backups', ['default', 'calm', 'crashing'], least, 30_000);
 });

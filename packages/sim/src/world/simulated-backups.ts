@@ -236,7 +236,7 @@ export class SimulatedBackups {
       if (refused !== undefined) return refused;
       if (repository.condition === 'full') return FULL;
       if (this.#read(run, repository, action) === undefined) return passing('its snapshot has gone from its pool');
-      if (isWhole && hasSteps && this.losesAnswers && this.#random.below(3) === 0) return this.#breakOff();
+      if (isWhole && hasSteps && this.losesAnswers && this.#random.below(2) === 0) return this.#breakOff();
       id = this.newId();
       const backup = { ...about, id, isWhole, volumes, contents, snapshot: snapshot?.id };
       repository.snapshots.set(id, backup);
