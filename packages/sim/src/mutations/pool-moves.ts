@@ -24,13 +24,13 @@ export const POOL_MOVE_MUTATIONS: readonly Mutation[] = [
   bug(
     'starts-during-switch',
     'a VM starts while its volume may be in another pool',
-    { budget: 60, ...MOVES },
+    { budget: 30, ...MOVES },
     { find: "arrived ?? (poolMove?.step === 'switch' ? poolMove : {});", replace: 'arrived ?? {};' },
   ),
   bug(
     'unseen-pool-has-no-switch',
     'a host takes a pool that it cannot read for one without the volume',
-    { budget: 60, ...MOVES },
+    { budget: 30, ...MOVES },
     {
       find: 'if (input.isRunning(uid) || poolProblem(input, move.pool) !== undefined) return undefined;',
       replace: 'if (input.isRunning(uid)) return undefined;',
@@ -45,7 +45,7 @@ export const POOL_MOVE_MUTATIONS: readonly Mutation[] = [
   bug(
     'snapshot-during-pool-move',
     'a snapshot is requested of an image that its volume is leaving',
-    { budget: 60, ...MOVES },
+    { budget: 30, ...MOVES },
     {
       find: 'const moving = changingPool(state, vm ?? { volumes: [...volumes] });',
       replace: 'const moving = undefined;',

@@ -57,7 +57,8 @@ function choose(state: ClusterState, pick: Pick, random: Random): Command[] {
   const switching = pick(moving.filter(({ poolMove }) => poolMove?.step === 'switch'));
   const { uid = '', pool } = switching ?? pick(all) ?? {};
   const vm = volumeOf(state, uid)?.vm;
-  if (switching !== undefined && vm !== undefined && random.below(2) === 0)
+  if (switching !== undefined && random.below(4) === 0) return [{ type: 'volumeSnapshot', uid }];
+  if (switching !== undefined && vm !== undefined && random.below(3) === 0)
     return [{ type: 'vmSetPower', name: vm.name, power: vm.power === 'running' ? 'stopped' : 'running' }];
   if (switching !== undefined || random.below(12) === 0) return uid === '' ? [] : [{ type: 'volumeMoveCancel', uid }];
   // Replicas and snapshots need some time without a move.
@@ -72,11 +73,14 @@ export function poolMoveParts(world: () => World, state: () => ClusterState | un
   let isOn = false;
   const aimAt = (host: SimulatedHost): void => {
     const { timeline } = world();
-    const kind = random.below(2) === 0 ? 'process' : 'power';
-    timeline.after(random.below(AIM_MS), () => {
+    const kind = random.below(3) === 0 ? 'power' : 'process';
+    // A switch goes on without its daemon. The power may fail after that, before the log has heard of it.
+    const losesPowerLater = random.below(2) === 0;
+    timeline.after(random.below(kind === 'power' ? AIM_MS : AIM_MS / 5), () => {
       if (!isOn || !world().hosts.every(({ isUp, isRetired }) => isUp || isRetired) || !host.isUp) return;
       host.crash(kind);
-      timeline.after(random.below(DOWN_MS), () => void (host.isUp || host.isRetired || host.start()));
+      if (losesPowerLater) timeline.after(AIM_MS, () => void (host.isUp || host.isRetired || host.crash('power')));
+      timeline.after(AIM_MS + random.below(DOWN_MS), () => void (host.isUp || host.isRetired || host.start()));
     });
   };
   const around = (inner: Tampering): Tampering => ({

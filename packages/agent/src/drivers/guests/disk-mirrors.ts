@@ -34,6 +34,8 @@ const END_MS = 10_000;
  * versions of QEMU compute a negative length (`do_sync_target_write` in block/mirror.c).
  */
 export const GRANULARITY = 512;
+/** The major version of QEMU that needs this unit for a full copy whose writes go to both files. */
+export const NEEDS_GRANULARITY = 10;
 
 type Job = Result<'query-block-jobs'>[number];
 
@@ -96,7 +98,8 @@ async function startJobs(control: Qmp, devices: Drives): Promise<void> {
       'job-id': id,
       device,
       target: successor?.node ?? id,
-      granularity: GRANULARITY,
+      // With direct I/O, the small unit makes a copy several times slower.
+      ...(successor === undefined && { granularity: GRANULARITY }),
       // Writes go to both files, so the job catches up with every guest. But a prefill could overwrite them with older data.
       ...(successor?.isPrefilled === true ? { sync: 'none' } : { sync: 'full', 'copy-mode': 'write-blocking' }),
       // This stops only the job. With `report`, it would end while the guest runs.

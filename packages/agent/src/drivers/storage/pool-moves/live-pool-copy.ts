@@ -7,7 +7,14 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { exists, readJsonFile } from '../../../base/files.ts';
 import { replaceLink } from '../../../base/guarded-files.ts';
 import { pause } from '../../../base/waiting.ts';
-import { areReady, followWrites, ownJobs, SUCCESSOR, startMirrors } from '../../guests/disk-mirrors.ts';
+import {
+  areReady,
+  followWrites,
+  NEEDS_GRANULARITY,
+  ownJobs,
+  SUCCESSOR,
+  startMirrors,
+} from '../../guests/disk-mirrors.ts';
 import { switchDisk } from '../../guests/disk-switch.ts';
 import { announceSize, findDisk } from '../../guests/guest-disks.ts';
 import { withControl } from '../../guests/guest-pause.ts';
@@ -84,7 +91,9 @@ export class LivePoolCopy {
     const guest = this.#guest;
     const { source, target, image } = this.#copy;
     // QEMU reads all of a device, and zeroes every hole. LVM and ZFS store those zeros.
-    const isPrefilled = ![source, target].every(({ driver }) => driver instanceof DirectoryPool);
+    const hasDevice = ![source, target].every(({ driver }) => driver instanceof DirectoryPool);
+    const { qemu } = await withControl(guest, (control) => control.execute('query-version'));
+    const isPrefilled = hasDevice || qemu.major === NEEDS_GRANULARITY;
     const isDisk = !isOfMachine(source.stamp);
     const shown = await withControl(guest, (control) => findDisk(control, guest, source.image));
     if (isDisk && shown !== undefined && shown.bytes < source.bytes)

@@ -7,7 +7,7 @@ import type { HostVolume } from '@n3x/core/model/volume';
 import { isFull } from '../../../base/files.ts';
 import { Pace } from '../../../base/pace.ts';
 import { pause } from '../../../base/waiting.ts';
-import { areReady, detachMirrors, GRANULARITY, ownJobs, PREFIX } from '../../guests/disk-mirrors.ts';
+import { areReady, detachMirrors, GRANULARITY, NEEDS_GRANULARITY, ownJobs, PREFIX } from '../../guests/disk-mirrors.ts';
 import type { Qmp } from '../../qmp/qmp.ts';
 import { CopyChannel } from '../../storage/copy/copy-channel.ts';
 import { dropCached } from '../../storage/copy/image-file.ts';
@@ -92,7 +92,7 @@ export class DiskSender {
     // The small unit costs memory. So only QEMU 10 gets it, which could otherwise crash under the brake.
     const { qemu } = await this.#qemu.execute('query-version');
     await this.#qemu.execute('blockdev-mirror', {
-      ...(qemu.major === 10 && sync === 'full' && { granularity: GRANULARITY }),
+      ...(qemu.major === NEEDS_GRANULARITY && sync === 'full' && { granularity: GRANULARITY }),
       'job-id': id,
       device,
       target: id,
