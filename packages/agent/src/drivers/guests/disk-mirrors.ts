@@ -39,11 +39,22 @@ export const NEEDS_GRANULARITY = 10;
 
 type Job = Result<'query-block-jobs'>[number];
 
+/** How a job copies. With direct I/O, the small unit makes it several times slower. */
+const WAYS = {
+  /** Writes go to both files, so the job catches up with every guest. */
+  fine: { sync: 'full', 'copy-mode': 'write-blocking', granularity: GRANULARITY },
+  /** The same in QEMU's own unit. See {@link NEEDS_GRANULARITY}. */
+  active: { sync: 'full', 'copy-mode': 'write-blocking' },
+  /** It falls behind a guest that writes faster than it copies. */
+  background: { sync: 'full' },
+  /** The caller copies the present data. The job starts paused, and only notes each write until {@link followWrites}. */
+  prefilled: { sync: 'none' },
+} as const;
+
 /** A target that is to become the guest's disk. */
 export interface Successor {
   readonly node: string;
-  /** Whether the caller copies the present data. The job starts paused, and only notes each write until {@link followWrites}. */
-  readonly isPrefilled: boolean;
+  readonly way: keyof typeof WAYS;
   readonly isDevice: boolean;
   readonly isDirect: boolean;
   readonly mayUseIoUring: boolean;
@@ -98,10 +109,7 @@ async function startJobs(control: Qmp, devices: Drives): Promise<void> {
       'job-id': id,
       device,
       target: successor?.node ?? id,
-      // With direct I/O, the small unit makes a copy several times slower.
-      ...(successor === undefined && { granularity: GRANULARITY }),
-      // Writes go to both files, so the job catches up with every guest. But a prefill could overwrite them with older data.
-      ...(successor?.isPrefilled === true ? { sync: 'none' } : { sync: 'full', 'copy-mode': 'write-blocking' }),
+      ...WAYS[successor?.way ?? 'fine'],
       // This stops only the job. With `report`, it would end while the guest runs.
       'on-source-error': 'stop',
       'on-target-error': 'stop',
@@ -182,7 +190,7 @@ export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMi
     });
   }
   for (const [id, { successor }] of devices)
-    if (successor?.isPrefilled === true) await withControl(guest, (control) => pauseJob(control, id));
+    if (successor?.way === 'prefilled') await withControl(guest, (control) => pauseJob(control, id));
 }
 
 /** Whether all `count` targets have the data of their disks, and follow each write. Rejects if a job has failed or ended. */

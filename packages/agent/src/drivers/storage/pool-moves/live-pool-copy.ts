@@ -12,7 +12,9 @@ import {
   followWrites,
   NEEDS_GRANULARITY,
   ownJobs,
+  removeMirrors,
   SUCCESSOR,
+  type Successor,
   startMirrors,
 } from '../../guests/disk-mirrors.ts';
 import { switchDisk } from '../../guests/disk-switch.ts';
@@ -34,7 +36,7 @@ const SWITCH_FILE = 'switch.json';
 const POLL = { shortestMs: 10, longestMs: 1_000, part: 1 / 50 };
 /** The copy counts as in step with this many bytes left. The guest's pause includes them. */
 const BACKLOG_BYTES = 8 * 1_048_576;
-/** Time in ms without a new low of the backlog, after which a job that does not hold up the guest's writes fails. */
+/** Time in ms without a new low of the backlog, after which a job that does not hold up the guest's writes is stuck. */
 const STUCK_MS = 60_000;
 
 const recordSchema = z.object({
@@ -93,7 +95,7 @@ export class LivePoolCopy {
     // QEMU reads all of a device, and zeroes every hole. LVM and ZFS store those zeros.
     const hasDevice = ![source, target].every(({ driver }) => driver instanceof DirectoryPool);
     const { qemu } = await withControl(guest, (control) => control.execute('query-version'));
-    const isPrefilled = hasDevice || qemu.major === NEEDS_GRANULARITY;
+    const way = hasDevice ? 'prefilled' : qemu.major === NEEDS_GRANULARITY ? 'background' : 'active';
     const isDisk = !isOfMachine(source.stamp);
     const shown = await withControl(guest, (control) => findDisk(control, guest, source.image));
     if (isDisk && shown !== undefined && shown.bytes < source.bytes)
@@ -102,7 +104,6 @@ export class LivePoolCopy {
     const isDirect = isDisk && this.#order.guest?.isCached !== true && support.whyNoDirectIo === undefined;
     const successor = {
       node: this.#node,
-      isPrefilled,
       isDevice: support.isDevice === true,
       isDirect,
       mayUseIoUring: isDirect && (support.whyNoIoUring ?? (await whyNoIoUring(undefined))) === undefined,
@@ -111,13 +112,23 @@ export class LivePoolCopy {
     // It is open from the start, so that a sync reports every write that the disk has lost.
     await using file = await open(image, 'r');
     const offer = async (_bytes: number, use: (path: string) => Promise<unknown>) => void (await use(image));
-    await startMirrors(guest, [{ name: source.stamp.name, image: source.image, offer, successor }]);
-    if (isPrefilled) {
+    const start = (how: Successor['way']) =>
+      startMirrors(guest, [
+        { name: source.stamp.name, image: source.image, offer, successor: { ...successor, way: how } },
+      ]);
+    await start(way);
+    if (way === 'prefilled') {
       if (!(source.driver instanceof DirectoryPool)) await dropCached(source.image);
       await this.#copy.fill(signal, () => withControl(guest, async () => undefined));
       await withControl(guest, followWrites);
     }
-    await this.#catchUp(signal, isPrefilled);
+    if (!(await this.#catchUp(signal, way !== 'active'))) {
+      if (way === 'prefilled')
+        throw new DriverFailure('HostError', 'the copy does not catch up: try when the guest writes less', false);
+      await removeMirrors(guest);
+      await start('fine');
+      await this.#catchUp(signal, false);
+    }
     await file.datasync();
   }
 
@@ -132,7 +143,8 @@ export class LivePoolCopy {
     return { isReady, leftBytes: len - offset };
   }
 
-  async #catchUp(signal: AbortSignal, mayFallBehind: boolean): Promise<void> {
+  /** False if the job is stuck. */
+  async #catchUp(signal: AbortSignal, mayFallBehind: boolean): Promise<boolean> {
     const beganMs = performance.now();
     let best = { leftBytes: Number.POSITIVE_INFINITY, atMs: beganMs };
     for (;;) {
@@ -140,10 +152,10 @@ export class LivePoolCopy {
       await pause(Math.max(POLL.shortestMs, restMs), signal);
       signal.throwIfAborted();
       const { isReady, leftBytes } = await this.inspect();
-      if (isReady && leftBytes <= BACKLOG_BYTES) return;
-      if (leftBytes < best.leftBytes) best = { leftBytes, atMs: performance.now() };
-      if (mayFallBehind && performance.now() - best.atMs > STUCK_MS)
-        throw new DriverFailure('HostError', 'the copy does not catch up: try when the guest writes less', false);
+      if (isReady && leftBytes <= BACKLOG_BYTES) return true;
+      // A job learns its size only after its start.
+      if (leftBytes > 0 && leftBytes < best.leftBytes) best = { leftBytes, atMs: performance.now() };
+      if (mayFallBehind && performance.now() - best.atMs > STUCK_MS) return false;
     }
   }
 
