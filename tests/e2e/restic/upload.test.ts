@@ -99,7 +99,8 @@ for (const isForOldHosts of [false, true]) {
       await vm.write(60 * MIB);
       const parent = { id: first.id, base: 's1' };
       const changed = [20 * MIB, 40 * MIB, 60 * MIB];
-      const second = await vm.save({ isForOldHosts, isStaged, snapshot: 's2', parent, changed });
+      // restic finds the latest backup by its time.
+      const second = await vm.save({ isForOldHosts, isStaged, snapshot: 's2', parent, changed, days: 1 / 1440 });
       t.same(second.reads, [2 * BLOCK, BLOCK]);
       t.ok(await vm.isCurrent(second.id));
       t.ok(await vm.isCurrent(second.id, { position: 0, offset: 60 * MIB }));

@@ -43,7 +43,9 @@ async function checkCopyRoom(
   const emptyMib = volumes.reduce((sum, { sizeMib = 0, usedBytes }) => sum + Math.max(0, sizeMib - usedBytes / MIB), 0);
   const freeMib = Math.floor((await store.freeBytes({ pool })) / MIB);
   const assignedMib = volumes.reduce((sum, { sizeMib = 0 }) => sum + sizeMib, 0) - unfillableMib;
-  const isOvercommitted = assignedMib > (await store.driver(pool).room()).sizeBytes / MIB - reserveMib;
+  // The directory of a pool in Ceph has no volumes, and its driver would tell the size of Ceph.
+  const isOvercommitted =
+    volumes.length > 0 && assignedMib > (await store.driver(pool).room()).sizeBytes / MIB - reserveMib;
   const promisedMib = isOvercommitted ? 0 : Math.max(0, Math.ceil(emptyMib - unfillableMib));
   const neededMib = Math.ceil(bytes / MIB);
   if (freeMib - neededMib >= reserveMib + promisedMib) return;
