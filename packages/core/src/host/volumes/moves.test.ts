@@ -243,7 +243,8 @@ t.test('what cannot be moved says why', (t) => {
   t.match(lab.apply({ type: 'hostLeave', name: 'n1' }), {
     ok: false,
     error: {
-      message: /still has the volumes v\d+-0: move them with `n3xctl volume move`, or delete them, before it leaves$/,
+      message:
+        /still has the volumes v\d+-0: move a VM with `n3xctl vm migrate`, and a detached volume with `n3xctl volume move`, or delete them, before it leaves$/,
     },
   });
   lab.move('n2');
