@@ -144,7 +144,7 @@ function hasLostOrigin(world: World, state: ClusterState, vm: Vm): boolean {
 }
 
 function whyHasRoom(state: ClusterState, vm: Vm): string | undefined {
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   if (host === undefined || !hasRoom(vm, host, [...state.vmsOnHost(host.id)])) return undefined;
   return `waits for room, although ${host.name} has it`;
 }

@@ -32,7 +32,7 @@ function create(name: string, pick: Pick, random: Random): Command {
 function choose(state: ClusterState, pick: Pick, random: Random): Command[] {
   const names = Array.from({ length: state.hostCount * VMS_PER_HOST }, (_, at) => `big-${at}`);
   const free = names.find((name) => state.vm(name) === undefined);
-  const vm = state.vm(pick(names) ?? '');
+  const vm = state.vm(pick(names));
   const kind = random.below(40);
   if (kind === 0 || state.cluster?.settings.reserveStopped === undefined)
     return [{ type: 'clusterSet', settings: { reserveStopped: kind === 0 && random.below(3) === 0 } }];
@@ -49,7 +49,7 @@ function choose(state: ClusterState, pick: Pick, random: Random): Command[] {
     return kind < 20 ? [{ type: 'vmUpdate', name, spec: vm.spec, rebuild: false, power: 'running' }] : [start(name)];
   }
   if (kind < 17) return [{ type: 'vmRestart', name }];
-  const beside = [...state.vmsOnHost(vm.assignment?.hostId ?? 0)].filter(({ power }) => power === 'stopped');
+  const beside = [...state.vmsOnHost(vm.assignment?.hostId)].filter(({ power }) => power === 'stopped');
   const stop: Command = { type: 'vmSetPower', name, power: 'stopped' };
   return kind < 28 ? [stop, ...beside.map((one) => start(one.name))] : [stop];
 }

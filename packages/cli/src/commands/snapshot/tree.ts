@@ -40,7 +40,6 @@ function addSingleFiles(add: AddVerb): void {
     .option('--force', 'replace the file if it exists');
 }
 
-/** Adds the noun. */
 export function addSnapshots(program: Command, terminal: Terminal): void {
   const noun = program.command('snapshot').description('take snapshots of VMs and volumes, and roll back to them');
   const add = verbsOf(noun, terminal);

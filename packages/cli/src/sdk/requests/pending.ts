@@ -8,7 +8,6 @@ import { VM_FLAGS } from './vm-flags.ts';
 
 type Waiting = Pick<VmView, 'name' | 'spec' | 'pending'>;
 
-/** One pending change. */
 export interface PendingChange {
   /** The word that `vm revert` takes. */
   readonly name: string;

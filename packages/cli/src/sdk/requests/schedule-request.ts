@@ -63,7 +63,6 @@ function followUpChanges({ copyTo, verify, test }: FollowUpFlags): RouteBodyInpu
   };
 }
 
-/** Flags that change a schedule. */
 export type ScheduleChangeFlags = Partial<Omit<ScheduleFlags, 'quiesce'>> & { readonly quiesce?: boolean };
 
 /** The request that changes a schedule. Throws `UsageError` that names the flag. */

@@ -37,7 +37,7 @@ function isPromised(state: ClusterState, vm: Vm, hostId: number): boolean {
 
 /** Whether the host of a released VM can give it its room now. A VM that moves gets that on its new host. */
 function findsRoom(state: ClusterState, vm: Vm): boolean {
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   if (host === undefined || vm.moving !== undefined) return false;
   const { vcpu, memoryMib } = vmResources(vm);
   const capacity = hostCapacity(host);
@@ -60,7 +60,7 @@ function claimants(state: ClusterState): Vm[] {
 
 /** Its host removes the VM, and the scheduler finds room for it. */
 function leaveHost(tx: Transaction, vm: Vm): void {
-  const message = `${tx.state.host(vm.assignment?.hostId ?? 0)?.name} has no room to start it: the scheduler looks for some`;
+  const message = `${tx.state.host(vm.assignment?.hostId)?.name} has no room to start it: the scheduler looks for some`;
   tx.putVmStatus({ ...vm, moving: { cause: 'outgrown' } }, { ...vm.status, reason: 'Outgrown', message });
   tx.event(aboutVm(vm.name), 'Outgrown', message);
 }

@@ -57,7 +57,7 @@ function canMakeRoom(state: ClusterState, vm: Vm, host: Host): boolean {
 
 /** Whether a VM that lacks room on its host should leave that to the scheduler, which can use other hosts and preempt. */
 export function startsElsewhere(state: ClusterState, vm: Vm): boolean {
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   if (host === undefined || !mayLeave(state, vm, host)) return false;
   if (lackOn(state, vm, host, (other) => isReleasing(state, other)).length === 0) return false;
   return isMobile(vm) || canMakeRoom(state, vm, host);
@@ -104,7 +104,7 @@ export function roomWaitText(state: ClusterState, vm: Vm, host: Host): string {
 
 /** Why a start would find no room; undefined if it does, or will when other VMs have shut down. */
 export function startRefusal(state: ClusterState, vm: Vm): Verdict | undefined {
-  const host = state.host(moveTargetId(vm) ?? vm.assignment?.hostId ?? 0);
+  const host = state.host(moveTargetId(vm) ?? vm.assignment?.hostId);
   if (vm.room !== 'released' || vm.deleting || host === undefined || isUnsized(vm)) return undefined;
   const lack = lackOn(state, vm, host, (other) => isReleasing(state, other));
   if (lack.length === 0) return undefined;

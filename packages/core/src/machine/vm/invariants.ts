@@ -236,7 +236,7 @@ export function checkVmStep(state: ClusterState, changes: readonly ObjectChange[
 
 /** Checks that a VM with a process holds its room, and that a VM has got its room back only where there was some. */
 function checkReservation(state: ClusterState, before: Vm, vm: Vm, found: string[]): void {
-  const host = state.host(vm.assignment?.hostId ?? 0);
+  const host = state.host(vm.assignment?.hostId);
   if (host === undefined) return;
   const hasProcess = vm.status.pid !== undefined;
   if (vm.room === 'released' && hasProcess) found.push(`${vm.name} has a process, and holds no room`);

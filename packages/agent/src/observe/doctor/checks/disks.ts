@@ -94,7 +94,7 @@ function reportedPools({ subject: { running } }: Survey): readonly PoolFacts[] {
 }
 
 function poolsShort({ subject: { running } }: Survey): CheckResult[] {
-  const host = running?.state?.host(running.local.hostId ?? 0);
+  const host = running?.state?.host(running.local.hostId);
   if (running?.state === undefined || host === undefined) return [];
   return [...poolSpaceProblems(running.state, host)].map(({ message }) => warn(message, 'n3xctl volume pool list'));
 }
