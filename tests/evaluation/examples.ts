@@ -14,7 +14,7 @@ import { WEB_GUEST } from './web.ts';
 
 /** Examples that set these options are for a guest. */
 const GUEST_OPTIONS =
-  /^\s*(?:microvm\b(?!\.(?:host|vms|stateDir)\b)|(?:services\.(?:qemuGuest|n3x\.web)|virtualisation\.oci-containers)\b)|\bguest-(?:secrets|live)\b/m;
+  /^\s*(?:microvm\b(?!\.(?:host|vms|stateDir)\b)|(?:services\.(?:qemuGuest|n3x\.web)|virtualisation\.oci-containers)\b)|\bguest-(?:secrets|live|switch)\b/m;
 
 /** An example may only configure a service that its reader has already. NixOS ignores such settings while it is off. */
 function withServicesOf(text: string): string {
