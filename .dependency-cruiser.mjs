@@ -142,7 +142,7 @@ export default {
           '^packages/web/',
           '^packages/core/src/api/key-text\\.ts$',
           'node_modules/(preact|uplot|minisearch|@xterm|@novnc)/',
-          '^packages/core/src/(base/errors|model/(quantity|copies|allocated-texts|boot-limits|device-uses|live-text|ssh-key|hardware-revision|image-names|screen|host-trouble-text|source-text|killed-text|lease-timing|start-order)|machine/state/difference)\\.ts$',
+          '^packages/core/src/(base/errors|model/(quantity|volume/copies|network/allocated-texts|vm/boot-limits|device/device-uses|move/live-text|user/ssh-key|vm/hardware-revision|image/image-names|vm/screen|host/host-trouble-text|cluster/source-text|vm/killed-text|host/lease-timing|start-order/start-order)|machine/state/difference)\\.ts$',
           LIGHT_SDK,
         ],
       },

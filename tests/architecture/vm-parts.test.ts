@@ -1,5 +1,5 @@
 /** The table of parts and verbs in `tests/hosts/parts` knows every field of a VM. */
-import { VM_FIELDS } from '@n3x/core/model/vm-fields/table';
+import { VM_FIELDS } from '@n3x/core/model/vm/fields/table';
 import t from 'tap';
 import { OTHER_FIELDS, PARTS } from '../hosts/parts/parts.ts';
 import { ROWS } from '../hosts/parts/rows.ts';

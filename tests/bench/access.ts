@@ -9,7 +9,7 @@ import { newKey } from '@n3x/agent/access/test-access';
 import { testPort } from '@n3x/agent/transport/test-port';
 import { decide } from '@n3x/core/access/decide';
 import { SampleCluster } from '@n3x/core/machine/sample';
-import { POLICY_LANGUAGE } from '@n3x/core/model/user';
+import { POLICY_LANGUAGE } from '@n3x/core/model/user/user';
 import { Cluster, type Host, until } from '../e2e/cluster.ts';
 import { Http1Connection } from './adapters/http1-connection.ts';
 import type { Figure } from './figure.ts';

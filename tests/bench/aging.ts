@@ -7,7 +7,7 @@ import { chmod, open, rm, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DiskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
-import { EFI_VOLUME } from '@n3x/core/model/boot-limits';
+import { EFI_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import { loopDisk, tool } from '../compliance/pools/loop-disk.ts';
 import { ViewHosts } from '../compliance/snapshots/view-hosts.ts';
 import { benchMib, MIB } from './copy-pair.ts';

@@ -1,5 +1,5 @@
 /** Creates the largest collection with one apply. For comparison: the same VMs with one request each. */
-import { DECLARED_MAX } from '@n3x/core/model/collection';
+import { DECLARED_MAX } from '@n3x/core/model/collection/collection';
 import type { Cluster } from '../e2e/cluster.ts';
 import { Http1Connection } from './adapters/http1-connection.ts';
 import type { Figure } from './figure.ts';

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFile, mkdtemp, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { START_ARGUMENTS } from '@n3x/core/model/live';
+import { START_ARGUMENTS } from '@n3x/core/model/move/live';
 import { ok, SLOW_MS } from '../e2e/backup-tools.ts';
 import type { Cluster } from '../e2e/cluster.ts';
 import type { Figure } from './figure.ts';

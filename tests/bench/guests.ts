@@ -1,6 +1,7 @@
 /** Network and disk of a guest with KVM, beside a plain QEMU with the options of Proxmox. All run in one emulated machine. */
-import { FIRST_HARDWARE } from '@n3x/core/model/hardware-revision';
-import { START_ARGUMENTS } from '@n3x/core/model/live';
+
+import { START_ARGUMENTS } from '@n3x/core/model/move/live';
+import { FIRST_HARDWARE } from '@n3x/core/model/vm/hardware-revision';
 import type { Files } from '../hosts/host-root.ts';
 import { BareMachine, machineOf, runnerOf } from '../hosts/machine/kvm/bare-machine.ts';
 import type { Shell } from '../hosts/machine/kvm/shell.ts';

@@ -12,7 +12,7 @@ import {
   reaches,
 } from '@n3x/agent/drivers/vm/live/qemu';
 import { testPort } from '@n3x/agent/transport/test-port';
-import { START_ARGUMENTS } from '@n3x/core/model/live';
+import { START_ARGUMENTS } from '@n3x/core/model/move/live';
 import { tool } from '../compliance/pools/loop-disk.ts';
 import { ok, SLOW_MS } from '../e2e/backup-tools.ts';
 import { Cluster, until } from '../e2e/cluster.ts';

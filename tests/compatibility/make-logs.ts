@@ -5,14 +5,14 @@
  *
  * `--source` changes the VMs of the workloads, because few of them have VMs with modules or from a flake.
  */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { recordKey } from '@n3x/core/machine/state/record-codec';
 import { HashSum, hashWithoutWording } from '@n3x/core/machine/state/record-hash';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { VmSpec } from '@n3x/core/model/vm';
+import type { VmSpec } from '@n3x/core/model/vm/vm';
 import type { Recording } from './recording.ts';
 import { commitArgument, sourcesOf } from './sources.ts';
 
@@ -37,7 +37,13 @@ const { values, positionals } = parseArgs({ options: { source: { type: 'string' 
 if (values.source !== undefined) {
   const change = SOURCES[values.source];
   if (change === undefined) throw new Error(`--source takes one of ${Object.keys(SOURCES).join(', ')}`);
-  const { vmSpecSchema }: typeof import('@n3x/core/model/vm') = await import(join(packages, 'core/src/model/vm.ts'));
+  // Until format 7, the model had no folders.
+  const model = join(
+    packages,
+    'core/src/model',
+    existsSync(join(packages, 'core/src/model/vm')) ? 'vm/vm.ts' : 'vm.ts',
+  );
+  const { vmSpecSchema }: typeof import('@n3x/core/model/vm/vm') = await import(model);
   const { parse } = vmSpecSchema;
   vmSpecSchema.parse = (input) => parse(change(parse(input)));
 }

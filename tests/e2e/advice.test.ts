@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Warning } from '@n3x/core/model/warning';
+import type { Warning } from '@n3x/core/model/warning/warning';
 import t, { type Test } from 'tap';
 import { ctl, flipByte, keyFile, ok, packsOf, SLOW_MS } from './backup-tools.ts';
 import { Cluster, until } from './cluster.ts';

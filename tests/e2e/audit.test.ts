@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { listSegments, readRows } from '@n3x/agent/audit/files';
 import { keyText } from '@n3x/core/api/key-text';
-import type { AuditLine } from '@n3x/core/model/audit';
+import type { AuditLine } from '@n3x/core/model/user/audit';
 import t from 'tap';
 import { Cluster, type Host, n3xd, run, until } from './cluster.ts';
 

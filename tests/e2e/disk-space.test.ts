@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
-import type { Warning } from '../../packages/core/src/model/warning.ts';
+import type { Warning } from '../../packages/core/src/model/warning/warning.ts';
 import { Cluster, until } from './cluster.ts';
 
 const cluster = await Cluster.create(1);

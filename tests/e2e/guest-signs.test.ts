@@ -2,7 +2,7 @@
 import { appendFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VmView } from '@n3x/core/api/schemas';
-import { UNITS_MARK } from '@n3x/core/model/console-signs';
+import { UNITS_MARK } from '@n3x/core/model/vm/console-signs';
 import t from 'tap';
 import { Cluster, until } from './cluster.ts';
 import { tinyImage } from './tiny-image.ts';

@@ -4,7 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { namesIn } from '@n3x/agent/base/files';
 import type { ImageView } from '@n3x/core/api/image-routes';
-import { bootOf } from '@n3x/core/model/vm';
+import { bootOf } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { ctl, items, ok, SLOW_MS } from './backup-tools.ts';
 import { Cluster, type Host, until } from './cluster.ts';

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
-import { bootOf } from '@n3x/core/model/vm';
+import { bootOf } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { ctl, items, keyFile, ok, SLOW_MS } from './backup-tools.ts';
 import { Cluster } from './cluster.ts';

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { guarded, PLAIN } from '@n3x/agent/access/test-access';
 import { withData } from '@n3x/agent/access/test-data';
-import { NIXOS } from '@n3x/core/model/host';
+import { NIXOS } from '@n3x/core/model/host/host';
 import t, { type Test } from 'tap';
 import { launch, show, visit } from '../web/browser.ts';
 import { person, SSH_KEY } from '../web/person.ts';

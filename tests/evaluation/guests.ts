@@ -16,7 +16,7 @@ import { HYPERVISOR_SUPPORT } from '@n3x/core/guest/hypervisor-support';
 import { TEMPLATE_OUTPUT, writeTemplate } from '@n3x/core/guest/template';
 import { testGuest } from '@n3x/core/guest/test-guests';
 import type { NixSystem } from '@n3x/core/model/names';
-import { forwardsItself, type Hypervisor, hypervisorSchema, type InlineSource } from '@n3x/core/model/vm';
+import { forwardsItself, type Hypervisor, hypervisorSchema, type InlineSource } from '@n3x/core/model/vm/vm';
 import { ioArguments } from '@n3x/core/runner/io-arguments';
 import { type Item, type Nix, SYSTEMS } from './item.ts';
 import { nixString } from './nix.ts';

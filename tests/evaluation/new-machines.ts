@@ -1,6 +1,6 @@
 /** The installer, classes, layouts and profiles, with the real disko, nixos-hardware and jetpack-nixos. */
 import { deepEqual, match, ok, rejects } from 'node:assert/strict';
-import { type DiskLayout, diskLayoutSchema } from '@n3x/core/model/install';
+import { type DiskLayout, diskLayoutSchema } from '@n3x/core/model/netboot/install';
 import { MODULE_SOURCES } from './flake.ts';
 import { GARBAGE_DEFAULTS, GARBAGE_FACTS } from './garbage.ts';
 import type { Item, Nix } from './item.ts';

@@ -1,6 +1,6 @@
 /** The script with which a generated guest names its failed units, under a real systemd. */
 import { UNITS_SCRIPT } from '@n3x/core/guest/boot-problems';
-import { unitsReportIn } from '@n3x/core/model/console-signs';
+import { unitsReportIn } from '@n3x/core/model/vm/console-signs';
 import t from 'tap';
 import { until } from '../e2e/until.ts';
 import { Lab } from './lab.ts';

@@ -1,5 +1,5 @@
 /** The remote API of n3xd under its unit, from a machine outside the cluster. */
-import type { Endpoint } from '@n3x/core/model/endpoint';
+import type { Endpoint } from '@n3x/core/model/host/endpoint';
 import t from 'tap';
 import { Lab } from './lab.ts';
 import { remoteTrial } from './remote-trial.ts';

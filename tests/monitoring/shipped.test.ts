@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { HOST_STATES } from '@n3x/agent/observe/metrics/figures';
 import { METRICS } from '@n3x/agent/observe/metrics/table';
-import { vmPhaseSchema } from '@n3x/core/model/vm';
+import { vmPhaseSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { ALERTS, DASHBOARDS, found, type Query, queriesOf } from './shipped.ts';
 

@@ -7,7 +7,7 @@ import { SpaceMeter } from '@n3x/agent/observe/metrics/space-meter';
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { ClientPort } from '@n3x/core/ports/client';
 import { PROFILES } from '@n3x/sim/profiles/profile';
 import { SharedCodec } from '@n3x/sim/world/shared-codec';

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { DRBD_DIRECTORY } from '@n3x/agent/drivers/storage/mirrors/drbd-engine';
 import { PEER_MARK } from '@n3x/agent/drivers/storage/mirrors/peer-ports';
-import { FIRST_MINOR, MIRROR_PORTS } from '@n3x/core/model/mirror';
+import { FIRST_MINOR, MIRROR_PORTS } from '@n3x/core/model/mirror/mirror';
 import t from 'tap';
 import { evaluate, nixpkgsLib } from './nixpkgs-lib.ts';
 

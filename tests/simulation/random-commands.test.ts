@@ -19,7 +19,7 @@ import { arbitraryPlacesHistory } from '@n3x/core/machine/test-arbitrary-places'
 import { fresh, take } from '@n3x/core/machine/test-steps';
 import { playPoolMove } from '@n3x/core/machine/volume/test-pool-move';
 import { playLostChanges } from '@n3x/core/machine/volume/test-recovered';
-import { keyIdOf } from '@n3x/core/model/user';
+import { keyIdOf } from '@n3x/core/model/user/user';
 import fc from 'fast-check';
 import t from 'tap';
 

@@ -1,5 +1,5 @@
 /** The settings of a simulated cluster. They differ from the defaults so that short runs meet their limits. */
-import type { ClusterSettings } from '@n3x/core/model/cluster';
+import type { ClusterSettings } from '@n3x/core/model/cluster/cluster';
 import type { RunOptions } from './run-types.ts';
 import type { HostLoopOptions } from './world/host-parts.ts';
 

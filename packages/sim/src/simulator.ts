@@ -7,7 +7,7 @@ import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
 import { FAILED_MS } from '@n3x/core/loop/relay/choice';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
-import { DEFAULT_LEASE_TIMING } from '@n3x/core/model/lease-timing';
+import { DEFAULT_LEASE_TIMING } from '@n3x/core/model/host/lease-timing';
 import { LeftAlone } from './checkers/adoption.ts';
 import { CONVERGENCE, timeToSettle, whyNotConverged } from './checkers/convergence.ts';
 import { DataRules } from './checkers/data-rules.ts';

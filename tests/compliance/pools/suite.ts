@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtemp, open, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type ByteRange, IMAGE_FILE, type PoolDriver } from '@n3x/agent/drivers/storage/pools/pool-driver';
-import type { PoolAbilities } from '@n3x/core/model/pool';
+import type { PoolAbilities } from '@n3x/core/model/volume/pool';
 
 const MIB = 1_048_576;
 const BYTES = 16 * MIB;

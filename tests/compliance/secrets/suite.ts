@@ -1,6 +1,6 @@
 /** What every implementation of the secrets port must do. */
 import type { Reader } from '@n3x/core/machine/secret/readers';
-import type { Secret } from '@n3x/core/model/secret';
+import type { Secret } from '@n3x/core/model/secret/secret';
 import type { FoundSecrets, SecretAction, SecretInput, SecretOutcome, SecretPort } from '@n3x/core/ports/secrets';
 import { INVALID_RECIPIENT } from '@n3x/sim/world/simulated-secrets';
 import t, { type Test } from 'tap';

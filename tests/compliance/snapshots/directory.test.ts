@@ -9,7 +9,7 @@ import { diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
 import { SnapshotDriver } from '@n3x/agent/drivers/storage/snapshots/snapshot-driver';
 import { VolumeDriver } from '@n3x/agent/drivers/storage/volume-driver';
 import { VolumeServer } from '@n3x/agent/drivers/storage/volumes/volume-server';
-import type { HostVolume } from '@n3x/core/model/volume';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import type { SnapshotAction } from '@n3x/core/ports/snapshots';
 import type { VolumeAction, VolumeOutcome } from '@n3x/core/ports/volumes';
 import t, { type Test } from 'tap';

@@ -1,5 +1,5 @@
 /** Two hosts with the volume port and the snapshot port, as the suites of these ports need them. */
-import type { HostVolume } from '@n3x/core/model/volume';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import type { ObservedSnapshot, SnapshotAction } from '@n3x/core/ports/snapshots';
 import type { ObservedCopy, ObservedVolume, VolumeAction, VolumeOutcome } from '@n3x/core/ports/volumes';
 

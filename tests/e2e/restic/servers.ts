@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { testPort } from '@n3x/agent/transport/test-port';
-import type { TargetSettings } from '@n3x/core/model/backup-target';
+import type { TargetSettings } from '@n3x/core/model/backup/backup-target';
 import { outputOf, run, until } from '../cluster.ts';
 import { serverProgram } from './programs.ts';
 

@@ -1,5 +1,5 @@
 /** Live migrations with the real QEMU under a real systemd. `tests/nightly/live-migrations.test.ts` has many more. */
-import { UNITS_MARK } from '@n3x/core/model/console-signs';
+import { UNITS_MARK } from '@n3x/core/model/vm/console-signs';
 import t from 'tap';
 import { until } from '../../e2e/until.ts';
 import { type Strike, strike } from './faults.ts';

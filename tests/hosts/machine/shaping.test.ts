@@ -2,7 +2,7 @@
 import { shapeHost } from '@n3x/agent/drivers/network/host-shaping';
 import { parseLinks } from '@n3x/agent/drivers/network/links';
 import { keepShapes } from '@n3x/agent/drivers/network/shaping';
-import { builtInFigures, type LinkFigures, PROFILE_NUMBERS } from '@n3x/core/model/link-profile';
+import { builtInFigures, type LinkFigures, PROFILE_NUMBERS } from '@n3x/core/model/host/link-profile';
 import { type GuestLink, NO_NETWORKS } from '@n3x/core/ports/networks';
 import t from 'tap';
 import { SmallMachine } from './small-machine.ts';

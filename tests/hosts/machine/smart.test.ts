@@ -1,7 +1,7 @@
 /** The real smartctl asks emulated disks, started by an n3xd whose unit lacks the rights for that. */
 import type { Exec } from '@n3x/agent/base/exec';
 import { askDisk } from '@n3x/agent/drivers/smart/smartctl';
-import type { Warning } from '@n3x/core/model/warning';
+import type { Warning } from '@n3x/core/model/warning/warning';
 import t from 'tap';
 import { until } from '../../e2e/until.ts';
 import { Lab } from '../lab.ts';

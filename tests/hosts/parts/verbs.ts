@@ -1,6 +1,6 @@
 /** The verbs that change the place, the data or the build of a VM. */
-import { TPM_VOLUME } from '@n3x/core/model/boot-limits';
-import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import { TPM_VOLUME } from '@n3x/core/model/vm/boot-limits';
+import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import { until } from '../../e2e/until.ts';
 import { NAS, SECOND_POOL, type Site, STEP_MS } from './site.ts';
 

@@ -1,8 +1,8 @@
 /** The parts of a host that decisions need. */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Permit } from '@n3x/core/model/actor';
 import type { ObjectChange } from '@n3x/core/model/object';
+import type { Permit } from '@n3x/core/model/user/actor';
 
 /** Something for the audit log that is not a command: a refusal, a console, a backup, a revealed secret. */
 export interface AccessNote extends Omit<Permit, 'checkedAt' | 'volumesOf' | 'reach'> {

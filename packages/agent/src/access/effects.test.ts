@@ -1,8 +1,8 @@
 /** Rights follow from what a request does, and objects have one name in policies. */
 import { readFile } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
-import { POLICY_LANGUAGE } from '@n3x/core/model/user';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { POLICY_LANGUAGE } from '@n3x/core/model/user/user';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import type { Answer, Teardown } from '../api/test-cluster.ts';
 import { guarded, PLAIN } from './test-access.ts';

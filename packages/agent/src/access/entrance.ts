@@ -1,6 +1,6 @@
 /** The ways into the API. */
 import type { IncomingMessage } from 'node:http';
-import type { Permit } from '@n3x/core/model/actor';
+import type { Permit } from '@n3x/core/model/user/actor';
 
 /** What the proposals of a follow say about their origin. */
 export type FollowStamp = Pick<Permit, 'commit' | 'follow'>;

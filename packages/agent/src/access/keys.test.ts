@@ -6,7 +6,7 @@ import { setTimeout } from 'node:timers/promises';
 import { keyText } from '@n3x/core/api/key-text';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Command } from '@n3x/core/machine/command';
-import { DAY_MS } from '@n3x/core/model/user';
+import { DAY_MS } from '@n3x/core/model/user/user';
 import t from 'tap';
 import { call, tunnelPair } from '../api/test-cluster.ts';
 import { guarded, newKey, PLAIN } from './test-access.ts';

@@ -6,7 +6,7 @@ import type { Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { OBJECT_KINDS } from '@n3x/core/model/object-kinds';
-import { grantSchema, ROLE_NAMES } from '@n3x/core/model/role';
+import { grantSchema, ROLE_NAMES } from '@n3x/core/model/user/role';
 import t from 'tap';
 import { guarded, newKey, PLAIN } from './test-access.ts';
 import { withData } from './test-data.ts';

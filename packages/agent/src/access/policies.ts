@@ -6,7 +6,7 @@ import { byRoles, type Evaluate, type Need } from '@n3x/core/access/decide';
 import { N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Table } from '@n3x/core/machine/state/tables';
-import { POLICY_LANGUAGE } from '@n3x/core/model/user';
+import { POLICY_LANGUAGE } from '@n3x/core/model/user/user';
 import { type Cedar, loadCedar } from './cedar-module.ts';
 
 /** Where a request comes from. Sockets have no address. */

@@ -1,5 +1,5 @@
 import { lineOfProject } from '@n3x/core/access/project-audit';
-import { type AuditLine, auditLineSchema } from '@n3x/core/model/audit';
+import { type AuditLine, auditLineSchema } from '@n3x/core/model/user/audit';
 import t from 'tap';
 import { guarded } from './test-access.ts';
 import { withData } from './test-data.ts';

@@ -5,9 +5,9 @@
 import { SeededRandom } from '@n3x/core/base/random';
 import { checkInvariants } from '@n3x/core/machine/invariants';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { ROLE_NAMES } from '@n3x/core/model/role';
-import { POLICY_LANGUAGE } from '@n3x/core/model/user';
-import { projectOf } from '@n3x/core/model/vm-name';
+import { ROLE_NAMES } from '@n3x/core/model/user/role';
+import { POLICY_LANGUAGE } from '@n3x/core/model/user/user';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import t from 'tap';
 import { guarded } from './test-access.ts';
 import { settle, withData } from './test-data.ts';

@@ -1,5 +1,5 @@
 import { text } from 'node:stream/consumers';
-import { networkSpecSchema } from '@n3x/core/model/network';
+import { networkSpecSchema } from '@n3x/core/model/network/network';
 import t from 'tap';
 import { FLAKE_SPEC } from '../api/test-cluster.ts';
 import { guarded, PLAIN } from './test-access.ts';

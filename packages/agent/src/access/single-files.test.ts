@@ -1,5 +1,5 @@
 /** Who may read the files in a snapshot. */
-import { POLICY_LANGUAGE } from '@n3x/core/model/user';
+import { POLICY_LANGUAGE } from '@n3x/core/model/user/user';
 import t from 'tap';
 import { guarded } from './test-access.ts';
 import { withData } from './test-data.ts';

@@ -5,9 +5,9 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { keyText } from '@n3x/core/api/key-text';
 import type { Command } from '@n3x/core/machine/command';
-import type { Grant } from '@n3x/core/model/role';
-import { keyIdOf } from '@n3x/core/model/user';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import type { Grant } from '@n3x/core/model/user/role';
+import { keyIdOf } from '@n3x/core/model/user/user';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { call, open, type Served, serve, type Teardown } from '../api/test-cluster.ts';
 
 /** A spec that needs no approval. */

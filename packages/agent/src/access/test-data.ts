@@ -5,8 +5,8 @@ import { planSets } from '@n3x/core/control/vm-sets';
 import type { Command } from '@n3x/core/machine/command';
 import { isNeeded } from '@n3x/core/machine/snapshot/keeping';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isPending } from '@n3x/core/model/snapshot';
-import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { isPending } from '@n3x/core/model/snapshot/snapshot';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import type { TestCluster } from '../api/test-cluster.ts';
 import type { guarded } from './test-access.ts';
 

@@ -1,7 +1,7 @@
 import { type BackupHeader, BackupReader } from '@n3x/core/api/backup-file';
 import { checkInvariants } from '@n3x/core/machine/invariants';
 import { ClusterState } from '@n3x/core/machine/state/state';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { call, FLAKE_SPEC, open, type Served, serve } from './test-cluster.ts';
 

@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream';
 import type { RolloutReport } from '@n3x/core/machine/rollout/commands';
 import { sampleRolloutSpec, sampleSystem } from '@n3x/core/machine/sample-rollout';
-import { NIXOS } from '@n3x/core/model/host';
+import { NIXOS } from '@n3x/core/model/host/host';
 import t, { type Test } from 'tap';
 import type { SystemFacts } from '../drivers/system/inspection.ts';
 import { driftOf, lastFlake } from '../views/drift.ts';

@@ -22,7 +22,7 @@ import {
 } from '@n3x/core/api/schemas';
 import { volumeViewSchema } from '@n3x/core/api/volume-routes';
 import type { ErrorCode } from '@n3x/core/base/errors';
-import { clusterSchema } from '@n3x/core/model/cluster';
+import { clusterSchema } from '@n3x/core/model/cluster/cluster';
 import { eventSchema } from '@n3x/core/model/event';
 import { z } from 'zod';
 import { TIMEOUT_MS_RANGE } from '../http/request-options.ts';

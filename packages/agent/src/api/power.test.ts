@@ -1,6 +1,6 @@
 /** Reboots, shutdowns and running alone over the API. No test here runs a program. */
 import { sampleRolloutSpec, sampleSystem } from '@n3x/core/machine/sample-rollout';
-import { NIXOS } from '@n3x/core/model/host';
+import { NIXOS } from '@n3x/core/model/host/host';
 import t, { type Test } from 'tap';
 import { guarded } from '../access/test-access.ts';
 import { HostPower } from '../drivers/host/host-shutdown.ts';

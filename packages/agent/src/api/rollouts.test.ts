@@ -1,6 +1,6 @@
 import type { Command } from '@n3x/core/machine/command';
 import type { RolloutReport } from '@n3x/core/machine/rollout/commands';
-import { NIXOS } from '@n3x/core/model/host';
+import { NIXOS } from '@n3x/core/model/host/host';
 import t from 'tap';
 import { rolloutView } from '../views/rollout-view.ts';
 import { call, serve, TestCluster } from './test-cluster.ts';

@@ -7,7 +7,7 @@ import { CONSOLE_UPGRADE, SCREEN_UPGRADE, TUNNEL_UPGRADE } from '@n3x/core/api/s
 import { IMPORT_UPGRADE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
-import { UPLOAD_UPGRADE } from '@n3x/core/model/image-names';
+import { UPLOAD_UPGRADE } from '@n3x/core/model/image/image-names';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { callerOf } from '../access/authenticator.ts';
 import type { ApiBackend } from './calls/backend.ts';

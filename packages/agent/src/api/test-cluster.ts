@@ -14,11 +14,11 @@ import { BOOTSTRAP_POSITION, bootstrapRecords } from '@n3x/core/machine/bootstra
 import { COMMAND_FORMATS, type Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import { ClusterState } from '@n3x/core/machine/state/state';
-import type { Stamp } from '@n3x/core/model/actor';
-import type { DataPlace } from '@n3x/core/model/data-place';
-import type { HostRole } from '@n3x/core/model/host';
+import type { HostRole } from '@n3x/core/model/host/host';
 import type { ObjectChange } from '@n3x/core/model/object';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Stamp } from '@n3x/core/model/user/actor';
+import type { Vm } from '@n3x/core/model/vm/vm';
+import type { DataPlace } from '@n3x/core/model/volume/data-place';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { Neighbours } from '@n3x/core/ports/networks';
 import type { AccessNote } from '../access/access-host.ts';

@@ -1,6 +1,6 @@
 /** For tests of clients: the real API in front of a cluster that follows a branch in memory. */
 import { FollowCluster } from '@n3x/core/host/follow/test-cluster';
-import { WEEKDAYS, type Window } from '@n3x/core/model/window';
+import { WEEKDAYS, type Window } from '@n3x/core/model/follow/window';
 import { serve, type Teardown, TestCluster } from './test-cluster.ts';
 
 /** A window that opens in about three days. */

@@ -5,7 +5,7 @@ import { projectOfObject } from '@n3x/core/access/needs';
 import type { WatchLine } from '@n3x/core/api/schemas';
 import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { projectOf } from '@n3x/core/model/vm-name';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import type { Caller } from '../access/caller.ts';
 import { objectView } from '../views/object-view.ts';
 import { vmBrief } from '../views/views.ts';

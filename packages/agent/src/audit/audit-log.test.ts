@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { appendFile, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { AuditGap } from '@n3x/core/model/audit';
+import type { AuditGap } from '@n3x/core/model/user/audit';
 import type { StorageWrite } from '@n3x/core/ports/storage';
 import t from 'tap';
 import { AuditLog } from './audit-log.ts';

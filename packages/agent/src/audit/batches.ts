@@ -1,6 +1,6 @@
 /** Decides when waiting lines are written, tries again after a failure, and reports a disk that fails. */
 import { describeError } from '@n3x/core/base/errors';
-import type { AuditedChange, AuditLine } from '@n3x/core/model/audit';
+import type { AuditedChange, AuditLine } from '@n3x/core/model/user/audit';
 import type { JournalPort } from '@n3x/core/ports/journal';
 
 /** Maximum number of lines of one series that wait in memory. */

@@ -4,7 +4,7 @@
  */
 import { assert } from '@n3x/core/base/assert';
 import { BOOTSTRAP_POSITION } from '@n3x/core/machine/bootstrap';
-import type { AuditedChange, AuditGap, AuditLine } from '@n3x/core/model/audit';
+import type { AuditedChange, AuditGap, AuditLine } from '@n3x/core/model/user/audit';
 import type { AuditPort } from '@n3x/core/ports/audit';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { StoragePort, StorageWrite } from '@n3x/core/ports/storage';

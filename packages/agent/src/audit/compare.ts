@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { AuditProblem, AuditProof, AuditVerdict } from '@n3x/core/api/audit-routes';
 import { describeError } from '@n3x/core/base/errors';
-import type { AuditGap } from '@n3x/core/model/audit';
+import type { AuditGap } from '@n3x/core/model/user/audit';
 
 const PROBLEMS_MAX = 20;
 const GAPS_MAX = 10_000;

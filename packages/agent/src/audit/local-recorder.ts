@@ -1,5 +1,5 @@
 /** Records lines that only this host has. */
-import type { AuditLine } from '@n3x/core/model/audit';
+import type { AuditLine } from '@n3x/core/model/user/audit';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { Batches, lineText, timeText, WAITING_MAX } from './batches.ts';
 import type { Row, Series } from './series.ts';

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import type { AuditProblem, AuditProof } from '@n3x/core/api/audit-routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { auditLineSchema } from '@n3x/core/model/audit';
+import { auditLineSchema } from '@n3x/core/model/user/audit';
 import { type AuditLog, SERIES, type SeriesName } from './audit-log.ts';
 import { link, parseAs, parseRow, readRows, type Segment, startOf } from './files.ts';
 import { LINES_PER_TURN, type Reading } from './search.ts';

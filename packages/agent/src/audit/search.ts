@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import { concernsProject } from '@n3x/core/access/project-audit';
 import type { AuditFilter } from '@n3x/core/api/audit-routes';
 import type { RouteQuery, RouteResult } from '@n3x/core/api/routes';
-import { type AuditLine, auditLineSchema } from '@n3x/core/model/audit';
+import { type AuditLine, auditLineSchema } from '@n3x/core/model/user/audit';
 import { type AuditLog, SERIES } from './audit-log.ts';
 import { DAY_MS, parseAs, readRows, sizesOf } from './files.ts';
 import type { SeriesView } from './series.ts';

@@ -2,7 +2,7 @@
 import { PERMIT_SINCE } from '@n3x/core/machine/command';
 import { CLUSTER_KEY } from '@n3x/core/machine/state/record';
 import { decodeRecord } from '@n3x/core/machine/state/record-codec';
-import type { AuditGap } from '@n3x/core/model/audit';
+import type { AuditGap } from '@n3x/core/model/user/audit';
 import type { StoredState } from '@n3x/core/ports/storage';
 
 /** The index of the stored state, and the reason for a gap before it. */

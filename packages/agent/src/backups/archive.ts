@@ -5,7 +5,7 @@ import { INDEX_FILE, MANIFEST_BYTES_MAX, MANIFEST_FILE } from '@n3x/core/api/vm-
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
 import { readTarHeader, TAR_BLOCK, tarHeader, tarPadding } from '@n3x/core/base/tar';
-import { type Manifest, manifestSchema } from '@n3x/core/model/backup-job';
+import { type Manifest, manifestSchema } from '@n3x/core/model/backup/backup-job';
 import { z } from 'zod';
 import { type Image, type Index, indexSchema, piecesOf, placeOf, sha256, WINDOW } from './pieces.ts';
 

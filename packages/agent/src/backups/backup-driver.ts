@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { describeError, N3xError } from '@n3x/core/base/errors';
-import { type Cursor, isActive } from '@n3x/core/model/backup-job';
+import { type Cursor, isActive } from '@n3x/core/model/backup/backup-job';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { BackupAction, BackupOutcome, BackupPort, BackupResult } from '@n3x/core/ports/backups';
 import type { DriverInput } from '@n3x/core/ports/driver-input';

@@ -3,10 +3,10 @@
 import type { BackupHeader } from '@n3x/core/api/backup-file';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
-import type { Manifest } from '@n3x/core/model/backup-job';
-import type { Recovery } from '@n3x/core/model/cluster';
-import type { Listing, SavedState, Stored } from '@n3x/core/model/stored-backup';
-import { vmNameSchema } from '@n3x/core/model/vm-name';
+import type { Manifest } from '@n3x/core/model/backup/backup-job';
+import type { Listing, SavedState, Stored } from '@n3x/core/model/backup/stored-backup';
+import type { Recovery } from '@n3x/core/model/cluster/cluster';
+import { vmNameSchema } from '@n3x/core/model/vm/vm-name';
 import type { BackupFacts } from '@n3x/core/ports/backups';
 import { z } from 'zod';
 import type { Restic } from './restic.ts';

@@ -8,7 +8,7 @@ import { parseJson } from '@n3x/core/base/json';
 import { encodeRecord, type RecordObject, recordKey } from '@n3x/core/machine/state/record-codec';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { clip } from '@n3x/core/machine/state/transaction';
-import type { BackupTarget, StateResult } from '@n3x/core/model/backup-target';
+import type { BackupTarget, StateResult } from '@n3x/core/model/backup/backup-target';
 import { z } from 'zod';
 import { mkdir, open, rm } from '../base/disk.ts';
 import { N3X_VERSION } from '../base/version.ts';

@@ -1,7 +1,7 @@
 /** One process of restic has one ssh command, one list of authorities and one login for S3. A copy needs two targets. */
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
-import { sftpLogin, type TargetSettings } from '@n3x/core/model/backup-target';
+import { sftpLogin, type TargetSettings } from '@n3x/core/model/backup/backup-target';
 import { writeFileAtomically } from '../base/atomic-file.ts';
 import { mkdir, readFile } from '../base/disk.ts';
 import { unlessMissing } from '../base/files.ts';

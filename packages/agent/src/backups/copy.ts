@@ -1,6 +1,6 @@
 /** Copies snapshots from one repository to another. */
 import { N3xError } from '@n3x/core/base/errors';
-import { shortId } from '@n3x/core/model/vm-backups';
+import { shortId } from '@n3x/core/model/backup/vm-backups';
 import type { BackupActionOf, BackupResult } from '@n3x/core/ports/backups';
 import { listStored } from './catalog.ts';
 import { keepReserve } from './reserve.ts';

@@ -1,7 +1,7 @@
 /** Turns the files of a target into restic's options and environment. Their content goes nowhere else. */
 
 import { N3xError } from '@n3x/core/base/errors';
-import { sftpLogin, type TargetSettings } from '@n3x/core/model/backup-target';
+import { sftpLogin, type TargetSettings } from '@n3x/core/model/backup/backup-target';
 import { open, stat } from '../base/disk.ts';
 import { childEnvironment } from '../base/exec.ts';
 import { readSmallText } from '../base/small-file.ts';

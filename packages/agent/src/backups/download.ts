@@ -4,8 +4,8 @@ import { crc32 } from 'node:zlib';
 import { MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
-import type { Manifest } from '@n3x/core/model/backup-job';
-import { shortId } from '@n3x/core/model/vm-backups';
+import type { Manifest } from '@n3x/core/model/backup/backup-job';
+import { shortId } from '@n3x/core/model/backup/vm-backups';
 import { damaged, filesIn, formatOf, parseManifest, readArchive, type Sink } from './archive.ts';
 import {
   FACTS_FILE,

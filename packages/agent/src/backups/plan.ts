@@ -1,5 +1,5 @@
 /** What the writers of both formats have in common. */
-import type { Manifest } from '@n3x/core/model/backup-job';
+import type { Manifest } from '@n3x/core/model/backup/backup-job';
 import type { FileTree } from './file-tree.ts';
 import type { Image } from './pieces.ts';
 import type { Restic } from './restic.ts';

@@ -1,8 +1,8 @@
 /** Actions that read a backup or a file. */
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
-import type { Manifest } from '@n3x/core/model/backup-job';
-import { copyMib } from '@n3x/core/model/mirror';
+import type { Manifest } from '@n3x/core/model/backup/backup-job';
+import { copyMib } from '@n3x/core/model/mirror/mirror';
 import type { BackupActionOf, BackupResult, FilledVolume } from '@n3x/core/ports/backups';
 import { z } from 'zod';
 import { MIB } from '../drivers/storage/mirrors/engine.ts';

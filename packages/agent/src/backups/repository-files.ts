@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import querystring from 'node:querystring';
 import { Readable } from 'node:stream';
-import { sftpLogin } from '@n3x/core/model/backup-target';
+import { sftpLogin } from '@n3x/core/model/backup/backup-target';
 import { exec, type RunResult, toolEnvironment } from '../base/exec.ts';
 import { withDeadline } from '../base/waiting.ts';
 import { sshOptions } from './credentials.ts';

@@ -1,7 +1,7 @@
 /** Work on a whole repository: checks and prunes. */
 import { N3xError } from '@n3x/core/base/errors';
-import type { Slices } from '@n3x/core/model/backup-target';
-import { shortId } from '@n3x/core/model/vm-backups';
+import type { Slices } from '@n3x/core/model/backup/backup-target';
+import { shortId } from '@n3x/core/model/backup/vm-backups';
 import { listStored } from './catalog.ts';
 import { keepReserve, releaseReserve } from './reserve.ts';
 import type { Restic } from './restic.ts';

@@ -1,6 +1,6 @@
 /** The errors of a backup target, in the words that users read. */
 import { N3xError } from '@n3x/core/base/errors';
-import type { BackupTarget } from '@n3x/core/model/backup-target';
+import type { BackupTarget } from '@n3x/core/model/backup/backup-target';
 import type { Finding, ResticProblem, Retry } from './restic-words.ts';
 
 /** The parts of a target that the driver needs. */

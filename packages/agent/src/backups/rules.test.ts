@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { repositoryProblem } from '@n3x/core/model/backup-target';
+import { repositoryProblem } from '@n3x/core/model/backup/backup-target';
 import t from 'tap';
 import { scratch } from '../base/test-scratch.ts';
 import { accessTo } from './credentials.ts';

@@ -1,7 +1,7 @@
 /** Actions that read a snapshot: backups and exports. */
 import { pipeline } from 'node:stream/promises';
 import { N3xError } from '@n3x/core/base/errors';
-import type { Snapshot } from '@n3x/core/model/snapshot';
+import type { Snapshot } from '@n3x/core/model/snapshot/snapshot';
 import type { BackupActionOf, BackupResult } from '@n3x/core/ports/backups';
 import { surveyImage } from '../drivers/storage/copy/image-survey.ts';
 import { writeArchive } from './archive.ts';

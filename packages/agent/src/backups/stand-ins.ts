@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { parseJson } from '@n3x/core/base/json';
 import { same } from '@n3x/core/machine/state/difference';
-import { TARGET_FILES, type TargetSettings, targetSettingsSchema } from '@n3x/core/model/backup-target';
+import { TARGET_FILES, type TargetSettings, targetSettingsSchema } from '@n3x/core/model/backup/backup-target';
 import { z } from 'zod';
 import { writeFileAtomically } from '../base/atomic-file.ts';
 import { mkdir } from '../base/disk.ts';

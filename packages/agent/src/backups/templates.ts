@@ -2,11 +2,11 @@
 import { assert } from '@n3x/core/base/assert';
 import { savedTemplates } from '@n3x/core/machine/backup/templates';
 import { clip } from '@n3x/core/machine/state/transaction';
-import type { Manifest } from '@n3x/core/model/backup-job';
-import type { BackupTarget } from '@n3x/core/model/backup-target';
-import type { Image } from '@n3x/core/model/image';
-import { storedMib } from '@n3x/core/model/image-names';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import type { Manifest } from '@n3x/core/model/backup/backup-job';
+import type { BackupTarget } from '@n3x/core/model/backup/backup-target';
+import type { Image } from '@n3x/core/model/image/image';
+import { storedMib } from '@n3x/core/model/image/image-names';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { BackupResult } from '@n3x/core/ports/backups';
 import { surveyImage } from '../drivers/storage/copy/image-survey.ts';
 import type { ImageSink } from '../drivers/storage/images/image-store.ts';

@@ -1,8 +1,8 @@
 /** Samples for tests of backups. */
 import { open } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { Manifest } from '@n3x/core/model/backup-job';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import type { Manifest } from '@n3x/core/model/backup/backup-job';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { Clients } from '../base/clients.ts';
 import { exec } from '../base/exec.ts';
 import { DirectoryPool } from '../drivers/storage/pools/directory-pool.ts';

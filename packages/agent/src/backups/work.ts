@@ -2,7 +2,7 @@
 
 import type { Duplex } from 'node:stream';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Cursor } from '@n3x/core/model/backup-job';
+import type { Cursor } from '@n3x/core/model/backup/backup-job';
 import type { ImageStore } from '../drivers/storage/images/image-store.ts';
 import type { MirrorData } from '../drivers/storage/mirrors/mirror-data.ts';
 import type { SnapshotImages } from '../drivers/storage/pools/snapshot-images.ts';

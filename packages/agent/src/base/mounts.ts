@@ -1,7 +1,7 @@
 /** The mount points that n3xd sees. The kernel lists them without asking their file systems, so a dead server holds up nothing. */
 
 import { basename, dirname, join, relative } from 'node:path';
-import { isBelow } from '@n3x/core/model/data-place';
+import { isBelow } from '@n3x/core/model/volume/data-place';
 import { openTree, readFile, realpath } from './disk.ts';
 import { DriverFailure } from './failure.ts';
 import { readIfThere, unlessMissing } from './files.ts';

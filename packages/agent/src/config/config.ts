@@ -1,8 +1,8 @@
 /** The configuration of one n3xd in the form that the daemon uses: one name per thing, one unit per quantity. */
 import { dirname, join, resolve } from 'node:path';
-import type { HostSettings } from '@n3x/core/model/host';
-import type { PoolSettings } from '@n3x/core/model/pool';
-import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import type { HostSettings } from '@n3x/core/model/host/host';
+import type { PoolSettings } from '@n3x/core/model/volume/pool';
+import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import type { PoolKeys } from './pool-keys.ts';
 import type { AddressRange } from './remote-keys.ts';
 import type { ConfigFile } from './schema.ts';

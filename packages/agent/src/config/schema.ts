@@ -1,17 +1,17 @@
 /** The keys of the configuration file, as users write them. docs/reference/configuration.md describes every key. */
 
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
-import { EMULATES } from '@n3x/core/model/emulation';
-import { hostCostSchema, hostRoleSchema, overcommitSchema } from '@n3x/core/model/host';
-import { lockSlotsSchema } from '@n3x/core/model/lock';
-import { LOCK_TTL_MS_RANGE } from '@n3x/core/model/lock-timing';
+import { hostCostSchema, hostRoleSchema, overcommitSchema } from '@n3x/core/model/host/host';
+import { lockSlotsSchema } from '@n3x/core/model/lock/lock';
+import { LOCK_TTL_MS_RANGE } from '@n3x/core/model/lock/lock-timing';
 import { flakeRefSchema, labelsSchema, nameSchema } from '@n3x/core/model/names';
-import { featureSchema } from '@n3x/core/model/placement';
-import { POOLS_MAX, poolOvercommitSchema } from '@n3x/core/model/pool';
-import { INTERVAL_MIN_SECONDS, replicaCountSchema } from '@n3x/core/model/protection';
+import { EMULATES } from '@n3x/core/model/placement/emulation';
+import { featureSchema } from '@n3x/core/model/placement/placement';
 import { parseSizeMib } from '@n3x/core/model/quantity';
-import { userNameSchema } from '@n3x/core/model/user';
-import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import { userNameSchema } from '@n3x/core/model/user/user';
+import { POOLS_MAX, poolOvercommitSchema } from '@n3x/core/model/volume/pool';
+import { INTERVAL_MIN_SECONDS, replicaCountSchema } from '@n3x/core/model/volume/protection';
+import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import { z } from 'zod';
 import { parseHostAddress, parseSocketAddress, refuseAddress } from './address.ts';
 import { parseDurationSeconds } from './duration.ts';

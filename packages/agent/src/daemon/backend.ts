@@ -10,9 +10,9 @@ import { TAKEN_OUT } from '@n3x/core/loop/exclusion';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { HostRole } from '@n3x/core/model/host';
+import type { HostRole } from '@n3x/core/model/host/host';
 import type { ObjectChange } from '@n3x/core/model/object';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import type { AccessNote } from '../access/access-host.ts';
 import type {
   ApiBackend,

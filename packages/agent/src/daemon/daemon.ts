@@ -6,8 +6,8 @@ import type { ClusterRestoreRequest, ClusterRestoreView } from '@n3x/core/api/cl
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
 import { BOOTSTRAP_CONF_STATE, BOOTSTRAP_POSITION, bootstrapRecords, FIRST_HOST_ID } from '@n3x/core/machine/bootstrap';
-import { NEW_CLUSTER_SETTINGS } from '@n3x/core/model/cluster';
-import type { HostFacts } from '@n3x/core/model/host';
+import { NEW_CLUSTER_SETTINGS } from '@n3x/core/model/cluster/cluster';
+import type { HostFacts } from '@n3x/core/model/host/host';
 import type { JoinOptions, RequestOptions } from '../api/calls/backend.ts';
 import { type FleetlockServer, startFleetlock } from '../api/fleetlock/server.ts';
 import { sendOwnRequest } from '../api/own-requests.ts';

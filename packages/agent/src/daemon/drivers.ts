@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
-import { CLASS_LABEL, NETBOOT } from '@n3x/core/model/boot-image';
-import type { HostFacts } from '@n3x/core/model/host';
-import { hostLabels } from '@n3x/core/model/host';
+import type { HostFacts } from '@n3x/core/model/host/host';
+import { hostLabels } from '@n3x/core/model/host/host';
+import { CLASS_LABEL, NETBOOT } from '@n3x/core/model/netboot/boot-image';
 import { keepBootWall } from '../base/boot-wall.ts';
 import { lchown, separateDisk } from '../base/disk.ts';
 import { exec } from '../base/exec.ts';

@@ -5,8 +5,8 @@
 
 import { dirname } from 'node:path';
 import { type BackoffLimits, backoffDelay } from '@n3x/core/base/backoff';
-import type { HostFacts } from '@n3x/core/model/host';
-import { RESET_SECONDS } from '@n3x/core/model/kernel-watchdog';
+import type { HostFacts } from '@n3x/core/model/host/host';
+import { RESET_SECONDS } from '@n3x/core/model/host/kernel-watchdog';
 import type { FenceOutcome, FencePort } from '@n3x/core/ports/fence';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { findMarkedProcess } from '../base/process-identity.ts';

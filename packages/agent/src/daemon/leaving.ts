@@ -3,7 +3,7 @@ import { request } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
-import type { Host } from '@n3x/core/model/host';
+import type { Host } from '@n3x/core/model/host/host';
 import type { RequestOptions } from '../api/calls/backend.ts';
 import type { Member } from './member.ts';
 

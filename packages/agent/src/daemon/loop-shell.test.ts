@@ -3,7 +3,7 @@ import { SeededRandom } from '@n3x/core/base/random';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import { FACTS, SETTINGS } from '@n3x/core/loop/test-world';
 import { BOOTSTRAP_CONF_STATE, BOOTSTRAP_POSITION, bootstrapRecords } from '@n3x/core/machine/bootstrap';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import t from 'tap';
 import { until } from '../transport/test-loopback.ts';

@@ -1,5 +1,5 @@
 /** Connects the metrics with the parts of a daemon. */
-import type { HostFacts } from '@n3x/core/model/host';
+import type { HostFacts } from '@n3x/core/model/host/host';
 import type { RemoteApi } from '../api/remote/remote-api.ts';
 import type { Pace } from '../base/pace.ts';
 import { N3X_VERSION } from '../base/version.ts';

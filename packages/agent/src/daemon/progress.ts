@@ -4,7 +4,7 @@ import { isOwnMark, ownMarks } from '@n3x/core/host/marks';
 import { hostNetworks } from '@n3x/core/host/networks/host-networks';
 import { wantsHosts } from '@n3x/core/machine/network/hosts';
 import { canOpen, isLocked } from '@n3x/core/machine/secret/readers';
-import { isForHost } from '@n3x/core/model/secret';
+import { isForHost } from '@n3x/core/model/secret/secret';
 import type { SnapshotDriver } from '../drivers/storage/snapshots/snapshot-driver.ts';
 import type { Member } from './member.ts';
 

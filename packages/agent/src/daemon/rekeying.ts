@@ -7,7 +7,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { type BackoffLimits, backoffDelay } from '@n3x/core/base/backoff';
 import { describeError } from '@n3x/core/base/errors';
-import type { Host } from '@n3x/core/model/host';
+import type { Host } from '@n3x/core/model/host/host';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { readFile } from '../base/disk.ts';
 import { hasCode } from '../base/files.ts';

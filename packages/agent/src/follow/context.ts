@@ -1,7 +1,7 @@
 /** What the follow port needs from its daemon. */
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Follow } from '@n3x/core/model/follow';
-import type { SourceRefs } from '@n3x/core/model/sources';
+import type { SourceRefs } from '@n3x/core/model/cluster/sources';
+import type { Follow } from '@n3x/core/model/follow/follow';
 import type { NixOptions } from '../nix/nix-calls.ts';
 
 /** A request of a follow to this host's API. */

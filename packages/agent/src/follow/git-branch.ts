@@ -1,8 +1,8 @@
 /** Fetches the branch of a follow with Git, and examines its head. Git runs as the user who evaluates flakes. */
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { branchOf } from '@n3x/core/model/branch';
-import { commitSchema, type Follow, SUBJECT_MAX } from '@n3x/core/model/follow';
+import { branchOf } from '@n3x/core/model/follow/branch';
+import { commitSchema, type Follow, SUBJECT_MAX } from '@n3x/core/model/follow/follow';
 import type { FetchedHead } from '@n3x/core/ports/follow';
 import { chmod, mkdtemp, rm, writeFile } from '../base/disk.ts';
 import { childEnvironment, exec, type RunResult } from '../base/exec.ts';

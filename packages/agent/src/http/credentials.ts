@@ -2,7 +2,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { N3xError } from '@n3x/core/base/errors';
-import type { Endpoint } from '@n3x/core/model/endpoint';
+import type { Endpoint } from '@n3x/core/model/host/endpoint';
 import { pinOf, serverCertificate } from '@n3x/serve/certificate';
 import { stat } from '../base/disk.ts';
 import { readSmallText } from '../base/small-file.ts';

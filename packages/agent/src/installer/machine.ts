@@ -7,7 +7,7 @@ import { backoffDelay } from '@n3x/core/base/backoff';
 import { describeError } from '@n3x/core/base/errors';
 import type { InstallerAction } from '@n3x/core/host/netboot/installer';
 import type { InstallOrder } from '@n3x/core/host/netboot/messages';
-import { type BareMachine, bareMachineSchema } from '@n3x/core/model/hardware';
+import { type BareMachine, bareMachineSchema } from '@n3x/core/model/host/hardware';
 import { mkdir, realpath, rm, stat, symlink, writeFile } from '../base/disk.ts';
 import { exec, toolEnvironment } from '../base/exec.ts';
 import { pause } from '../base/waiting.ts';

@@ -3,8 +3,8 @@
 import { setTimeout } from 'node:timers/promises';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { Installer, type InstallerAction } from '@n3x/core/host/netboot/installer';
-import type { BareMachine } from '@n3x/core/model/hardware';
-import { disksText } from '@n3x/core/model/hardware-text';
+import type { BareMachine } from '@n3x/core/model/host/hardware';
+import { disksText } from '@n3x/core/model/host/hardware-text';
 import { readFile } from '../base/disk.ts';
 import { createIdentity, type Identity, identityKey } from '../store/identity.ts';
 import { BootServerLink, codeOfKey } from '../transport/installer-link.ts';

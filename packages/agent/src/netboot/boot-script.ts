@@ -2,8 +2,8 @@
 
 import { bootServers, type Serving } from '@n3x/core/machine/netboot/images';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { storeHashOf } from '@n3x/core/model/boot-image';
-import type { Host } from '@n3x/core/model/host';
+import type { Host } from '@n3x/core/model/host/host';
+import { storeHashOf } from '@n3x/core/model/netboot/boot-image';
 
 /** Maximum number of boot servers on a kernel's command line, and of addresses of each. */
 const SERVERS_MAX = 3;

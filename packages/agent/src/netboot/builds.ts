@@ -1,8 +1,8 @@
 /** Asks Nix about installers and classes, and builds them. Methods reject with a `DriverFailure` or a system error. */
 
 import { join } from 'node:path';
-import { builtImageSchema } from '@n3x/core/model/boot-image';
-import { builtInstallSchema, type DiskLayout, diskLayoutSchema } from '@n3x/core/model/install';
+import { builtImageSchema } from '@n3x/core/model/netboot/boot-image';
+import { builtInstallSchema, type DiskLayout, diskLayoutSchema } from '@n3x/core/model/netboot/install';
 import type { NetbootBuild, NetbootOutcome } from '@n3x/core/ports/netboot';
 import type { z } from 'zod';
 import { readFile, realpath, rm } from '../base/disk.ts';

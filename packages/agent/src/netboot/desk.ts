@@ -11,7 +11,7 @@ import {
 } from '@n3x/core/host/netboot/messages';
 import { encodeToken, makeToken, TOKEN_RANDOM_BYTES } from '@n3x/core/join/token';
 import { installOfPeer } from '@n3x/core/machine/netboot/install';
-import { isInstalling } from '@n3x/core/model/install';
+import { isInstalling } from '@n3x/core/model/netboot/install';
 import { serveStore } from '../nix/store-exchange.ts';
 import { codeOfKey, type InstallerDesk } from '../transport/installer-link.ts';
 import { hashTokenSecret } from '../transport/join-server.ts';

@@ -4,7 +4,7 @@ import type { JoinAddress } from '@n3x/core/join/token';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Secret } from '@n3x/core/model/secret';
+import type { Secret } from '@n3x/core/model/secret/secret';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { NetbootInput } from '@n3x/core/ports/netboot';
 import type { NetbootConfig } from '../config/config.ts';

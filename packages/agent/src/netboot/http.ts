@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { describeError } from '@n3x/core/base/errors';
 import { chooseBoot } from '@n3x/core/host/netboot/boot-choice';
-import { storeHashOf } from '@n3x/core/model/boot-image';
+import { storeHashOf } from '@n3x/core/model/netboot/boot-image';
 import { open } from '../base/disk.ts';
 import { unlessMissing } from '../base/files.ts';
 import { bootScript, DISK_SCRIPT, FIRST_SCRIPT, installerParams } from './boot-script.ts';

@@ -1,7 +1,7 @@
 /** The machines that a boot server has heard lately. They are in memory only, so non-members cannot grow the log. */
 
 import type { Discovered } from '@n3x/core/api/netboot-routes';
-import { INSTALLER_SILENCE_MS } from '@n3x/core/model/install';
+import { INSTALLER_SILENCE_MS } from '@n3x/core/model/netboot/install';
 
 /** Maximum number of machines that nobody has accepted: in all, and behind one address. */
 export const UNACCEPTED_MAX = 64;

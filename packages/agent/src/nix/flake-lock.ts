@@ -1,7 +1,7 @@
 /** Reads what flake references resolved to, from `nix flake metadata` and lock files. */
 
 import { parseJson } from '@n3x/core/base/json';
-import { type Pin, pinSchema } from '@n3x/core/model/built';
+import { type Pin, pinSchema } from '@n3x/core/model/vm/built';
 import { z } from 'zod';
 
 const attributesSchema = z.looseObject({

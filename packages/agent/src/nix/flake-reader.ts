@@ -7,7 +7,7 @@ import { Readable } from 'node:stream';
 import type { Declaration } from '@n3x/core/api/collection-routes';
 import { FLAKE_BYTES_MAX, type FlakeContent, type FlakeQuestion, flakeAnswerSchema } from '@n3x/core/api/flake-content';
 import { parseJson } from '@n3x/core/base/json';
-import type { SourceRefs } from '@n3x/core/model/sources';
+import type { SourceRefs } from '@n3x/core/model/cluster/sources';
 import { ROOT } from '@n3x/serve/built-files';
 import { type Exec, exec, type RunResult, signalGroup } from '../base/exec.ts';
 import { DriverFailure } from '../base/failure.ts';

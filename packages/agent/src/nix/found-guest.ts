@@ -1,9 +1,9 @@
 /** Reads what the expressions of core/guest/flake-guest.ts have found in a flake. */
 import { isIP } from 'node:net';
 import { guestName } from '@n3x/core/guest/flake-guest';
-import { guestAttribute, parseAttribute } from '@n3x/core/model/flake-attribute';
 import { attributeSchema } from '@n3x/core/model/names';
-import { type Evaluated, STATIC_ADDRESSES_MAX } from '@n3x/core/model/revision';
+import { guestAttribute, parseAttribute } from '@n3x/core/model/vm/flake-attribute';
+import { type Evaluated, STATIC_ADDRESSES_MAX } from '@n3x/core/model/vm/revision';
 import { z } from 'zod';
 import { DriverFailure } from '../base/failure.ts';
 

@@ -1,6 +1,6 @@
 import { lutimes, mkdir, readdir, readlink, rm, utimes, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import type { Pin } from '@n3x/core/model/built';
+import type { Pin } from '@n3x/core/model/vm/built';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import t, { type Test } from 'tap';
 import { type Exec, exec } from '../base/exec.ts';

@@ -3,8 +3,8 @@
  * needs no network for those, and the flake that n3x writes needs no lock file.
  */
 
-import type { Pin, SourceRole } from '@n3x/core/model/built';
-import { type Need, pinFor } from '@n3x/core/model/vm-pins';
+import type { Pin, SourceRole } from '@n3x/core/model/vm/built';
+import { type Need, pinFor } from '@n3x/core/model/vm/vm-pins';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { DriverFailure } from '../base/failure.ts';
 import { exists } from '../base/files.ts';

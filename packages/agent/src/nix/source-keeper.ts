@@ -2,10 +2,10 @@
 
 import { join } from 'node:path';
 import { describeError, N3xError } from '@n3x/core/base/errors';
-import { type Pin, SOURCE_ROLES, type SourceRole } from '@n3x/core/model/built';
-import { SOURCE_NAMES } from '@n3x/core/model/source-text';
-import type { SourceRefs } from '@n3x/core/model/sources';
-import type { Need } from '@n3x/core/model/vm-pins';
+import { SOURCE_NAMES } from '@n3x/core/model/cluster/source-text';
+import type { SourceRefs } from '@n3x/core/model/cluster/sources';
+import { type Pin, SOURCE_ROLES, type SourceRole } from '@n3x/core/model/vm/built';
+import type { Need } from '@n3x/core/model/vm/vm-pins';
 import type { DriverVm, KeptSources } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { mkdir } from '../base/disk.ts';

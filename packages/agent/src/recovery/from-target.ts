@@ -7,9 +7,9 @@ import type { ClusterRestoreRequest, ClusterRestoreView } from '@n3x/core/api/cl
 import { N3xError } from '@n3x/core/base/errors';
 import { chooseState, statesText } from '@n3x/core/machine/backup/saved-states';
 import { ClusterState } from '@n3x/core/machine/state/state';
-import type { Listing, SavedState } from '@n3x/core/model/stored-backup';
-import { shortId } from '@n3x/core/model/vm-backups';
-import { leavesDataBehind } from '@n3x/core/model/vm-data';
+import type { Listing, SavedState } from '@n3x/core/model/backup/stored-backup';
+import { shortId } from '@n3x/core/model/backup/vm-backups';
+import { leavesDataBehind } from '@n3x/core/model/volume/vm-data';
 import { departureNotes } from '@n3x/core/notes/host';
 import { type NewHost, type Renewed, renew } from '@n3x/core/recovery/renew';
 import { noteOn } from '@n3x/core/recovery/total-loss';

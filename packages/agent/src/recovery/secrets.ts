@@ -5,7 +5,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { canOpen } from '@n3x/core/machine/secret/readers';
 import type { Rescued } from '@n3x/core/machine/secret/wraps';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { RECOVERY, readerOf, type Secret } from '@n3x/core/model/secret';
+import { RECOVERY, readerOf, type Secret } from '@n3x/core/model/secret/secret';
 import { readSmallText } from '../base/small-file.ts';
 import { type AgeKey, newKey, type OpeningKey, parseKeys, unwrap, wrap } from '../secrets/cipher.ts';
 import { readSealKeys, writeSealKeys } from '../secrets/seal-keys.ts';

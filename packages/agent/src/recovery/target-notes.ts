@@ -1,8 +1,8 @@
 import { newestFirst } from '@n3x/core/machine/backup/stored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type BackupTarget, TARGET_FILES, type TargetSettings } from '@n3x/core/model/backup-target';
-import { idsOf, type Listing, type SavedState } from '@n3x/core/model/stored-backup';
-import { shortId } from '@n3x/core/model/vm-backups';
+import { type BackupTarget, TARGET_FILES, type TargetSettings } from '@n3x/core/model/backup/backup-target';
+import { idsOf, type Listing, type SavedState } from '@n3x/core/model/backup/stored-backup';
+import { shortId } from '@n3x/core/model/backup/vm-backups';
 import { noteOn } from '@n3x/core/recovery/total-loss';
 
 /** Compares the restored state with the backups of its VMs. */

@@ -1,7 +1,7 @@
 /** The cryptography of secrets: AES-256-GCM for values, and age for their data keys. */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, subtle, type webcrypto } from 'node:crypto';
 import { N3xError } from '@n3x/core/base/errors';
-import { recipientSchema, type Secret, type Wrap } from '@n3x/core/model/secret';
+import { recipientSchema, type Secret, type Wrap } from '@n3x/core/model/secret/secret';
 
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;

@@ -8,7 +8,7 @@ import { inForce } from '@n3x/core/machine/in-force';
 import { SECRETS_PER_COMMAND } from '@n3x/core/machine/secret/commands';
 import { isLocked, type Reader } from '@n3x/core/machine/secret/readers';
 import { secretsOf } from '@n3x/core/machine/secret/uses';
-import { SEAL_KEYS_MAX, type Secret, type Wrap } from '@n3x/core/model/secret';
+import { SEAL_KEYS_MAX, type Secret, type Wrap } from '@n3x/core/model/secret/secret';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { WrapOrder, Wrapped } from '@n3x/core/ports/secrets';
 import { type AgeKey, unwrap, wrapAll } from './cipher.ts';

@@ -1,8 +1,8 @@
 /** The secrets port: a host's seal keys, the cryptography with them, and its plain values in memory. */
 import { describeError, N3xError } from '@n3x/core/base/errors';
-import type { Secret } from '@n3x/core/model/secret';
-import { SECRETS_MAX } from '@n3x/core/model/secret-limits';
-import { localName } from '@n3x/core/model/vm-name';
+import type { Secret } from '@n3x/core/model/secret/secret';
+import { SECRETS_MAX } from '@n3x/core/model/secret/secret-limits';
+import { localName } from '@n3x/core/model/vm/vm-name';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type {
   FoundSecrets,

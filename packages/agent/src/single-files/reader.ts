@@ -1,7 +1,7 @@
 /** One open backup or snapshot. It ends when it is idle, when nothing moves, or when its disks cannot be read. */
 import { setMaxListeners } from 'node:events';
 import { describeError, N3xError } from '@n3x/core/base/errors';
-import { EFI_VOLUME, TPM_VOLUME } from '@n3x/core/model/boot-limits';
+import { EFI_VOLUME, TPM_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import { Slots } from '../base/slots.ts';
 import { type ApplianceHost, startAppliance } from './appliance.ts';
 import type { Disk, Saved } from './disks.ts';

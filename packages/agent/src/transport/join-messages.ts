@@ -1,6 +1,6 @@
 /** The messages between a joining host and a member, and their validation. One JSON frame in each direction. */
 import { ERROR_CODES, type ErrorBody, type ErrorCode } from '@n3x/core/base/errors';
-import { hostFactsSchema, hostSettingsSchema } from '@n3x/core/model/host';
+import { hostFactsSchema, hostSettingsSchema } from '@n3x/core/model/host/host';
 import { nameSchema } from '@n3x/core/model/names';
 import { z } from 'zod';
 import { formerKeysSchema } from './succession.ts';

@@ -1,7 +1,7 @@
 /** The addresses of this machine, and the kernel's information about their interfaces. */
 import { closeSync, openSync, readSync } from 'node:fs';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
-import { contains, parseSubnet } from '@n3x/core/model/ip';
+import { contains, parseSubnet } from '@n3x/core/model/network/ip';
 
 /** One address of an interface. */
 export interface MachineAddress {

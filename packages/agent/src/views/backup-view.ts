@@ -6,10 +6,10 @@ import { jobInTheWay } from '@n3x/core/machine/backup/turns';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { standingOf } from '@n3x/core/machine/warning/follow-ups';
-import type { BackupJob } from '@n3x/core/model/backup-job';
-import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
-import { slotsAround } from '@n3x/core/model/backup-slots';
-import { projectOf } from '@n3x/core/model/vm-name';
+import type { BackupJob } from '@n3x/core/model/backup/backup-job';
+import type { BackupSchedule } from '@n3x/core/model/backup/backup-schedule';
+import { slotsAround } from '@n3x/core/model/backup/backup-slots';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 
 /** A schedule with its VMs, and its next time after the wall clock `nowMs`. */
 export function scheduleView(state: ClusterState, schedule: BackupSchedule, nowMs: number): ScheduleView {

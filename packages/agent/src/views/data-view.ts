@@ -3,12 +3,12 @@
 import type { VmView } from '@n3x/core/api/schemas';
 import { newestReplica } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { DataPlace } from '@n3x/core/model/data-place';
-import { placeAdvice, volumeObstacle } from '@n3x/core/model/data-place-text';
 import { formatSizeMib } from '@n3x/core/model/quantity';
-import type { Vm } from '@n3x/core/model/vm';
-import { declaredVolumes, keepingOf, placesOf, serves, unusedVolumes } from '@n3x/core/model/vm-data';
-import type { VmVolume } from '@n3x/core/model/volume';
+import type { Vm } from '@n3x/core/model/vm/vm';
+import type { DataPlace } from '@n3x/core/model/volume/data-place';
+import { placeAdvice, volumeObstacle } from '@n3x/core/model/volume/data-place-text';
+import { declaredVolumes, keepingOf, placesOf, serves, unusedVolumes } from '@n3x/core/model/volume/vm-data';
+import type { VmVolume } from '@n3x/core/model/volume/volume';
 
 const TITLES = { image: 'Image', share: 'Share', other: 'Device' } as const;
 

@@ -2,8 +2,8 @@
 import type { DeviceView } from '@n3x/core/api/device-routes';
 import { deviceUsers } from '@n3x/core/machine/device/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Device } from '@n3x/core/model/device';
-import { deviceType } from '@n3x/core/model/device-uses';
+import type { Device } from '@n3x/core/model/device/device';
+import { deviceType } from '@n3x/core/model/device/device-uses';
 
 /** A device with its users. */
 export function deviceView(state: ClusterState, device: Device): DeviceView {

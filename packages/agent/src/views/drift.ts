@@ -2,8 +2,8 @@
 import type { HostDrift } from '@n3x/core/api/host-system-routes';
 import { hostOf } from '@n3x/core/machine/rollout/guard';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Rollout } from '@n3x/core/model/rollout';
-import { isTaken, type RolloutHost } from '@n3x/core/model/rollout-host';
+import type { Rollout } from '@n3x/core/model/rollout/rollout';
+import { isTaken, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
 import type { SystemFacts } from '../drivers/system/inspection.ts';
 
 /** The rollouts with this host, the last one first. */

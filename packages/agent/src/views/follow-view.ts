@@ -23,9 +23,9 @@ import {
   lastFailure,
   needsApproval,
   notedCommits,
-} from '@n3x/core/model/follow';
-import { isThrough } from '@n3x/core/model/rollout-host';
-import { isWithin, nextOpening } from '@n3x/core/model/window';
+} from '@n3x/core/model/follow/follow';
+import { isWithin, nextOpening } from '@n3x/core/model/follow/window';
+import { isThrough } from '@n3x/core/model/rollout/rollout-host';
 
 type FollowedObject = FollowDetail['objects'][number];
 

@@ -4,8 +4,8 @@ import { copyText } from '@n3x/core/host/images/start-hold';
 import { originOn } from '@n3x/core/machine/image/from-vm';
 import { sourceText, troubleOf, usersOf } from '@n3x/core/machine/image/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type Image, imageState } from '@n3x/core/model/image';
-import { projectOf } from '@n3x/core/model/vm-name';
+import { type Image, imageState } from '@n3x/core/model/image/image';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 
 function pendingText(state: ClusterState, { origin, copies: [copy] }: Image): string {
   const host = copy && state.host(copy.hostId);

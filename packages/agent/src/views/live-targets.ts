@@ -3,10 +3,10 @@
 import type { VmView } from '@n3x/core/api/schemas';
 import { liveObstacle } from '@n3x/core/machine/move/obstacles';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { someNames } from '@n3x/core/model/cpu-names';
-import type { Host } from '@n3x/core/model/host';
-import { qemuProblem } from '@n3x/core/model/qemu';
-import { bootOf, type Vm } from '@n3x/core/model/vm';
+import type { Host } from '@n3x/core/model/host/host';
+import { qemuProblem } from '@n3x/core/model/host/qemu';
+import { someNames } from '@n3x/core/model/placement/cpu-names';
+import { bootOf, type Vm } from '@n3x/core/model/vm/vm';
 
 function obstacleAt(state: ClusterState, vm: Vm, host: Host): string | undefined {
   const boot = bootOf(vm.spec.source);

@@ -1,8 +1,8 @@
 import type { VmView } from '@n3x/core/api/schemas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { lateVolumes, plugProblem } from '@n3x/core/model/hot-plug';
-import { wantedSpec } from '@n3x/core/model/pending';
-import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { wantedSpec } from '@n3x/core/model/pending/pending';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
+import { lateVolumes, plugProblem } from '@n3x/core/model/volume/hot-plug';
 import { pendingProblem } from '@n3x/core/notes/pending';
 
 /** The names of the new volumes that its guest cannot get while it runs. */

@@ -7,8 +7,8 @@ import { BUILDERS_MAX, isQueuedBuilder, serverPauseMs } from '@n3x/core/machine/
 import { hostsOf, whyNeeded, whyOnlyVoter } from '@n3x/core/machine/rollout/guard';
 import { nextTurn, whoBuilds, whyNotSwitch } from '@n3x/core/machine/rollout/turns';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isFinished, type Rollout } from '@n3x/core/model/rollout';
-import { isThrough, type RolloutHost } from '@n3x/core/model/rollout-host';
+import { isFinished, type Rollout } from '@n3x/core/model/rollout/rollout';
+import { isThrough, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
 import { type Effort, searchesPerPass } from '@n3x/core/scheduler/effort';
 import { relocate } from '@n3x/core/scheduler/relocation';
 

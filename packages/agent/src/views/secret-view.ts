@@ -3,8 +3,8 @@ import type { SecretView } from '@n3x/core/api/secret-routes';
 import { canOpen, isLocked, isRecoverable } from '@n3x/core/machine/secret/readers';
 import { type SecretUses, secretUses } from '@n3x/core/machine/secret/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Secret } from '@n3x/core/model/secret';
-import { projectOf } from '@n3x/core/model/vm-name';
+import type { Secret } from '@n3x/core/model/secret/secret';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 
 /** Names each field that goes out. Ciphertext and wraps never do. */
 export function secretView(state: ClusterState, secret: Secret, uses: SecretUses = secretUses(state)): SecretView {

@@ -4,11 +4,11 @@ import { claimText, portClaims } from '@n3x/core/machine/network/cluster-ports';
 import { isSettled, type Place, setProgress, whatSetWaitsFor } from '@n3x/core/machine/set/progress';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase } from '@n3x/core/machine/vm/effective';
-import { parseAddress } from '@n3x/core/model/ip';
-import { NAME_DOMAIN } from '@n3x/core/model/network-limits';
-import type { VmSpec } from '@n3x/core/model/vm';
-import { wantedAddresses } from '@n3x/core/model/vm-address';
-import { templateRevision, type VmSet } from '@n3x/core/model/vm-set';
+import { parseAddress } from '@n3x/core/model/network/ip';
+import { NAME_DOMAIN } from '@n3x/core/model/network/network-limits';
+import { wantedAddresses } from '@n3x/core/model/network/vm-address';
+import { templateRevision, type VmSet } from '@n3x/core/model/set/vm-set';
+import type { VmSpec } from '@n3x/core/model/vm/vm';
 
 function memberView(state: ClusterState, { vm, ordinal, available }: Place): SetView['members'] {
   if (vm === undefined) return [];

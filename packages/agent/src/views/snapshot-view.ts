@@ -7,10 +7,10 @@ import { snapshotsOf } from '@n3x/core/machine/snapshot/find';
 import { lossMs, newestReplica, replicaPlan, replicaRounds } from '@n3x/core/machine/snapshot/replicas';
 import { replicaHosts, roundFailure } from '@n3x/core/machine/snapshot/standing';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isPending, type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
-import { type Vm, vmVolumes } from '@n3x/core/model/vm';
-import { projectOf } from '@n3x/core/model/vm-name';
-import { madeAt, type StoredVolume } from '@n3x/core/model/volume';
+import { isPending, type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot/snapshot';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
+import { madeAt, type StoredVolume } from '@n3x/core/model/volume/volume';
 import { copiesFields } from './warning-view.ts';
 
 function hostsOf(state: ClusterState, snapshot: Snapshot): SnapshotView['hosts'] {

@@ -5,11 +5,11 @@ import { originProblem } from '@n3x/core/machine/snapshot/find';
 import { keptSnapshots, scheduleProblem } from '@n3x/core/machine/snapshot/standing';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { sourceOf } from '@n3x/core/machine/volume/source';
-import type { Mirror, VolumeMirror } from '@n3x/core/model/mirror';
-import { DEFAULT_RETENTION } from '@n3x/core/model/protection';
-import { formatRetention } from '@n3x/core/model/retention';
-import type { Vm } from '@n3x/core/model/vm';
-import type { StoredVolume, VmVolume } from '@n3x/core/model/volume';
+import type { Mirror, VolumeMirror } from '@n3x/core/model/mirror/mirror';
+import { formatRetention } from '@n3x/core/model/snapshot/retention';
+import type { Vm } from '@n3x/core/model/vm/vm';
+import { DEFAULT_RETENTION } from '@n3x/core/model/volume/protection';
+import type { StoredVolume, VmVolume } from '@n3x/core/model/volume/volume';
 import { replacedView, replicasView } from './snapshot-view.ts';
 
 function comparisonView(mirror: Mirror | undefined) {

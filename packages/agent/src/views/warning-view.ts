@@ -5,10 +5,10 @@ import type { VmView } from '@n3x/core/api/schemas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { copiesOf } from '@n3x/core/machine/warning/copies';
 import { channelProblem, degradedMirror, folded, warningsOf } from '@n3x/core/machine/warning/warnings';
-import type { Channel } from '@n3x/core/model/channel';
-import { COPY_KINDS } from '@n3x/core/model/copies';
-import type { Vm } from '@n3x/core/model/vm';
-import type { Warning } from '@n3x/core/model/warning';
+import type { Channel } from '@n3x/core/model/channel/channel';
+import type { Vm } from '@n3x/core/model/vm/vm';
+import { COPY_KINDS } from '@n3x/core/model/volume/copies';
+import type { Warning } from '@n3x/core/model/warning/warning';
 
 /** The fields about the safety of a VM's data. `copies` is absent when the VM has none, and should have none. */
 export function copiesFields(state: ClusterState, vm: Vm, nowMs: number): Pick<VmView, 'copies' | 'mirrorProblem'> {

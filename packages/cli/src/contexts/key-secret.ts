@@ -1,7 +1,7 @@
 /** Secrets of keys. The client creates them, and the cluster stores only their hashes. */
 import { createHash, randomBytes } from 'node:crypto';
 import { KEY_SECRET_BYTES, keyText } from '@n3x/core/api/key-text';
-import { keyIdOf } from '@n3x/core/model/user';
+import { keyIdOf } from '@n3x/core/model/user/user';
 
 /** A secret in hex, and all that follows from it. */
 export interface KeySecret {

@@ -1,7 +1,7 @@
 /** Users, keys and endpoints as text for people. */
 import type { KeyView } from '@n3x/core/api/user-schemas';
-import { type Grant, grantText } from '@n3x/core/model/role';
-import type { User } from '@n3x/core/model/user';
+import { type Grant, grantText } from '@n3x/core/model/user/role';
+import type { User } from '@n3x/core/model/user/user';
 import type { KnownHost } from '../contexts/schema.ts';
 import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
 import type { Paint } from '../terminal/terminal.ts';

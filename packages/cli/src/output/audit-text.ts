@@ -1,5 +1,5 @@
 /** The audit log as text. Its content comes from users and from other hosts, so nothing in it is trusted. */
-import type { AuditLine } from '@n3x/core/model/audit';
+import type { AuditLine } from '@n3x/core/model/user/audit';
 import { formatTime } from '../sdk/texts/age.ts';
 import { gapText } from '../sdk/texts/audit-lines.ts';
 import { shortCommit } from '../sdk/texts/follow-changes.ts';

@@ -1,7 +1,7 @@
 /** Backups, their targets, schedules and jobs as text. */
 import type { VmView } from '@n3x/core/api/schemas';
 import type { BackupView, JobView, ScheduleView, TargetView } from '@n3x/core/api/vm-backup-routes';
-import { isAhead } from '@n3x/core/model/copies';
+import { isAhead } from '@n3x/core/model/volume/copies';
 import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
 import { clusterText, followUpText, jobVm, keepText, passedText, progressText } from '../sdk/texts/backup-summary.ts';
 import { formatMemory } from '../sdk/texts/memory.ts';

@@ -2,11 +2,11 @@
 
 import type { FollowView } from '@n3x/core/api/follow-routes';
 import type { ClusterStatus } from '@n3x/core/api/schemas';
-import type { SourceRole } from '@n3x/core/model/built';
-import { leaseTimingOf } from '@n3x/core/model/lease-timing';
-import { DIRECT_HOSTS, outageWaitSeconds } from '@n3x/core/model/outage';
-import { restartLeaseSeconds } from '@n3x/core/model/restart-lease';
-import { otherSourcesText, pinText } from '@n3x/core/model/source-text';
+import { DIRECT_HOSTS, outageWaitSeconds } from '@n3x/core/model/cluster/outage';
+import { otherSourcesText, pinText } from '@n3x/core/model/cluster/source-text';
+import { leaseTimingOf } from '@n3x/core/model/host/lease-timing';
+import { restartLeaseSeconds } from '@n3x/core/model/host/restart-lease';
+import type { SourceRole } from '@n3x/core/model/vm/built';
 import { formatAge, formatSpan } from '../sdk/texts/age.ts';
 import { absenceText } from '../sdk/texts/host-absence.ts';
 import { printable } from '../sdk/texts/printable.ts';

@@ -1,6 +1,6 @@
 /** Devices, and the hardware of hosts, as text for people. */
 import type { DeviceView, HardwareView, HostDevices } from '@n3x/core/api/device-routes';
-import { mappingText } from '@n3x/core/model/device-uses';
+import { mappingText } from '@n3x/core/model/device/device-uses';
 import { deviceUseText } from '../sdk/texts/device-use.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import { type Column, renderFields, renderTable } from './table.ts';

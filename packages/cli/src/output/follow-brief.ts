@@ -1,6 +1,6 @@
 /** A follow in a few words, for the texts of other nouns. It loads no schemas. */
 import type { FollowView } from '@n3x/core/api/follow-routes';
-import type { NamedCommit } from '@n3x/core/model/follow';
+import type { NamedCommit } from '@n3x/core/model/follow/follow';
 import { type Followed, shortCommit } from '../sdk/texts/follow-changes.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint, Tone } from '../terminal/terminal.ts';

@@ -1,7 +1,7 @@
 /** Follows as text for people. Subjects and messages come from whoever can push, so all are made printable. */
 import type { FollowDetail, FollowView } from '@n3x/core/api/follow-routes';
-import type { FollowSettings, Outcome } from '@n3x/core/model/follow';
-import { type Opening, windowText } from '@n3x/core/model/window';
+import type { FollowSettings, Outcome } from '@n3x/core/model/follow/follow';
+import { type Opening, windowText } from '@n3x/core/model/follow/window';
 import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
 import {
   type FollowedHost,

@@ -1,6 +1,6 @@
 /** What a shutdown of its host does to a VM whose host has no lease. */
 import type { LocalStatus, VmView } from '@n3x/core/api/schemas';
-import { FROZEN } from '@n3x/core/model/frozen';
+import { FROZEN } from '@n3x/core/model/vm/frozen';
 
 /** The start of a note that names such VMs. */
 export const KILLED_FROZEN = 'these VMs are frozen or will be, for lack of a quorum, and are killed without a shutdown';

@@ -1,10 +1,10 @@
 /** How a VM is looked after, as text for people. */
 
 import type { VmView } from '@n3x/core/api/schemas';
-import { healthOf, healthProbe, restartOf } from '@n3x/core/model/care';
-import type { Probe } from '@n3x/core/model/health';
-import { killedText } from '@n3x/core/model/killed-text';
-import { AFTER_TIMEOUT_SECONDS, skippedText } from '@n3x/core/model/start-order';
+import { AFTER_TIMEOUT_SECONDS, skippedText } from '@n3x/core/model/start-order/start-order';
+import { healthOf, healthProbe, restartOf } from '@n3x/core/model/vm/care';
+import type { Probe } from '@n3x/core/model/vm/health';
+import { killedText } from '@n3x/core/model/vm/killed-text';
 import { printable } from '../sdk/texts/printable.ts';
 
 function probeText(probe: Probe): string {

@@ -1,11 +1,11 @@
 /** Hosts as text for people. */
 
 import type { HostView } from '@n3x/core/api/schemas';
-import { blockedText } from '@n3x/core/model/bridge-text';
-import { processorFields } from '@n3x/core/model/cpu-text';
-import { hardwareFields } from '@n3x/core/model/hardware-text';
-import { hostShapeText } from '@n3x/core/model/shaping-text';
-import { vcpuFactor } from '@n3x/core/model/vcpu-factor';
+import { hardwareFields } from '@n3x/core/model/host/hardware-text';
+import { hostShapeText } from '@n3x/core/model/host/shaping-text';
+import { blockedText } from '@n3x/core/model/network/bridge-text';
+import { processorFields } from '@n3x/core/model/placement/cpu-text';
+import { vcpuFactor } from '@n3x/core/model/placement/vcpu-factor';
 import { formatAge, formatTime } from '../sdk/texts/age.ts';
 import type { Followed } from '../sdk/texts/follow-changes.ts';
 import { absenceText, absenceWord } from '../sdk/texts/host-absence.ts';

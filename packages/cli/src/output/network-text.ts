@@ -1,10 +1,10 @@
 /** Networks as text for people. */
 
 import type { NetworkDetail, NetworkView } from '@n3x/core/api/network-schemas';
-import { bridgeText } from '@n3x/core/model/bridge-text';
-import { FAMILIES, type Family } from '@n3x/core/model/ip';
-import { carrierOf, carrierText, enforcedRules, mtuOf, type NetworkSpec } from '@n3x/core/model/network';
-import { opensAll, ruleText } from '@n3x/core/model/network-rule';
+import { bridgeText } from '@n3x/core/model/network/bridge-text';
+import { FAMILIES, type Family } from '@n3x/core/model/network/ip';
+import { carrierOf, carrierText, enforcedRules, mtuOf, type NetworkSpec } from '@n3x/core/model/network/network';
+import { opensAll, ruleText } from '@n3x/core/model/network/network-rule';
 import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
 import type { Paint } from '../terminal/terminal.ts';
 import { shapeText } from './shape-text.ts';

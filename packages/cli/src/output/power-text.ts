@@ -1,5 +1,5 @@
 /** The power method of a host, as text. */
-import type { PowerMethod } from '@n3x/core/model/power-method';
+import type { PowerMethod } from '@n3x/core/model/host/power-method';
 
 /** One line with all its settings. */
 export function powerMethodText(method: PowerMethod): string {

@@ -1,6 +1,6 @@
 /** Projects as text for people. */
 import type { ProjectView } from '@n3x/core/api/project-routes';
-import type { QuotaResource } from '@n3x/core/model/project';
+import type { QuotaResource } from '@n3x/core/model/project/project';
 import { formatAge, formatTime } from '../sdk/texts/age.ts';
 import { formatMemory } from '../sdk/texts/memory.ts';
 import type { Paint } from '../terminal/terminal.ts';

@@ -1,6 +1,6 @@
 /** Rollouts as text for people. */
 import type { RolloutDetail, RolloutHostView, RolloutView } from '@n3x/core/api/rollout-routes';
-import type { RolloutCheck } from '@n3x/core/model/rollout';
+import type { RolloutCheck } from '@n3x/core/model/rollout/rollout';
 import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint, Tone } from '../terminal/terminal.ts';

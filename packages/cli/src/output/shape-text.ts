@@ -1,5 +1,5 @@
 /** Link profiles as text for people. */
-import { figuresOf, profileText } from '@n3x/core/model/link-profile';
+import { figuresOf, profileText } from '@n3x/core/model/host/link-profile';
 
 /** The name of a profile, with its main figures if it is built in; undefined without one. */
 export function shapeText(shape: string | undefined): string | undefined {

@@ -1,7 +1,7 @@
 /** Volumes as text for people. */
 
 import type { VolumeView } from '@n3x/core/api/volume-routes';
-import { isExcluded } from '@n3x/core/model/protection';
+import { isExcluded } from '@n3x/core/model/volume/protection';
 import { formatAge } from '../sdk/texts/age.ts';
 import { isImported } from '../sdk/texts/machine-text.ts';
 import { formatMemory } from '../sdk/texts/memory.ts';

@@ -1,8 +1,8 @@
 /** Copies of data, warnings and channels as text for people. */
 import type { ChannelView } from '@n3x/core/api/notify-routes';
 import type { VmView } from '@n3x/core/api/schemas';
-import { COPY_KINDS, type CopyKind, isAhead } from '@n3x/core/model/copies';
-import type { Warning } from '@n3x/core/model/warning';
+import { COPY_KINDS, type CopyKind, isAhead } from '@n3x/core/model/volume/copies';
+import type { Warning } from '@n3x/core/model/warning/warning';
 import { formatAge } from '../sdk/texts/age.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint } from '../terminal/terminal.ts';

@@ -14,8 +14,8 @@ import {
 import { type SetView, setViewSchema } from '@n3x/core/api/set-routes';
 import { type VolumeView, volumeViewSchema } from '@n3x/core/api/volume-routes';
 import { type ClusterEvent, eventSchema } from '@n3x/core/model/event';
-import { vmSpecSchema } from '@n3x/core/model/vm';
-import { projectOf } from '@n3x/core/model/vm-name';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 
 /** A fixed time for objects: 2026-01-02 03:04:05 UTC. */
 export const EPOCH_MS = Date.UTC(2026, 0, 2, 3, 4, 5);

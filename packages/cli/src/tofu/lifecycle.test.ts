@@ -2,7 +2,7 @@
 import { PassThrough } from 'node:stream';
 import { declarationSchema, type Planned } from '@n3x/core/api/collection-routes';
 import { assert } from '@n3x/core/base/assert';
-import { SYSTEM_TIMEOUTS } from '@n3x/core/model/boot-limits';
+import { SYSTEM_TIMEOUTS } from '@n3x/core/model/vm/boot-limits';
 import t, { type Test } from 'tap';
 import { z } from 'zod';
 import { Context } from '../invocation/context.ts';

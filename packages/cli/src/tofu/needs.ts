@@ -1,9 +1,9 @@
 /** tofu deletes the old object of a replacement first. So a typo in a name that the new one needs must fail the plan. */
 
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { catalogueEntry } from '@n3x/core/model/image-catalogue';
-import { isCatalogueRef } from '@n3x/core/model/image-names';
-import { DEFAULT_PROJECT, qualifiedName } from '@n3x/core/model/vm-name';
+import { catalogueEntry } from '@n3x/core/model/image/image-catalogue';
+import { isCatalogueRef } from '@n3x/core/model/image/image-names';
+import { DEFAULT_PROJECT, qualifiedName } from '@n3x/core/model/vm/vm-name';
 import { type ResourceType, stateKey } from './resource-types.ts';
 import { namesOf, type Task } from './resources/resource.ts';
 import { pathsLike, type Values, valueAt } from './values/paths.ts';

@@ -1,6 +1,6 @@
 /** Refreshes and imports. The state has the user's spelling of everything that has not drifted. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { projectOf } from '@n3x/core/model/vm-name';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { withoutDefaults } from '../output/without-defaults.ts';
 import { type ResourceType, settingsIn } from './resource-types.ts';
 import type { Named, Task } from './resources/resource.ts';

@@ -1,7 +1,7 @@
 /** The types of resources. */
 
 import { normalized } from '@n3x/core/api/normalize';
-import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
+import { DEFAULT_PROJECT } from '@n3x/core/model/vm/vm-name';
 import { z } from 'zod';
 import { IMAGE } from './resources/image.ts';
 import { NETWORK } from './resources/network.ts';

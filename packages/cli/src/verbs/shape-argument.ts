@@ -1,5 +1,5 @@
 /** The link profile that `network shape`, `vm shape` and `host shape` take. */
-import { SHAPES } from '@n3x/core/model/link-profile';
+import { SHAPES } from '@n3x/core/model/host/link-profile';
 import { Argument } from 'commander';
 
 /** Declares the argument. */

@@ -1,6 +1,6 @@
 /** Sorts the VMs of a command, so that the cluster learns of their starts and stops in their start order. */
 import { N3xError } from '@n3x/core/base/errors';
-import { inStartOrder, predecessorNames } from '@n3x/core/model/start-order';
+import { inStartOrder, predecessorNames } from '@n3x/core/model/start-order/start-order';
 import type { Context } from '../invocation/context.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
 import { concernsOneVm } from './several.ts';

@@ -3,8 +3,8 @@
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { KEYS_PENDING } from '@n3x/core/model/guest-keys';
 import type { WithNotes } from '@n3x/core/model/note';
+import { KEYS_PENDING } from '@n3x/core/model/vm/guest-keys';
 import type { Context } from '../invocation/context.ts';
 import { setLine } from '../output/set-text.ts';
 import { vmLine } from '../output/vm-text.ts';

@@ -1,6 +1,6 @@
 /** After a wait: says which guests had to be killed on the way. */
 import { N3xError } from '@n3x/core/base/errors';
-import { STOPPED_HARD } from '@n3x/core/model/killed-text';
+import { STOPPED_HARD } from '@n3x/core/model/vm/killed-text';
 import type { Context } from '../invocation/context.ts';
 import { Deadline } from '../sdk/client/deadline.ts';
 import { ConnectionError } from '../sdk/errors/connection-error.ts';

@@ -1,8 +1,8 @@
 /** Whether a VM is where a command wants it. */
 import type { VmView } from '@n3x/core/api/schemas';
-import { CDROM_FAILED, CHANGING_CDROM } from '@n3x/core/model/boot-limits';
-import { CHANGING_KEYS } from '@n3x/core/model/guest-keys';
-import { SWITCHING } from '@n3x/core/model/switching';
+import { SWITCHING } from '@n3x/core/model/follow/switching';
+import { CDROM_FAILED, CHANGING_CDROM } from '@n3x/core/model/vm/boot-limits';
+import { CHANGING_KEYS } from '@n3x/core/model/vm/guest-keys';
 import { reasonText } from '../output/vm-text.ts';
 import { vmWork } from '../sdk/texts/work.ts';
 

@@ -3,7 +3,7 @@ import type { Access, Route } from '../api/route.ts';
 import { ROUTES } from '../api/routes.ts';
 import { assert } from '../base/assert.ts';
 import { OBJECT_KINDS, type SubjectKind } from '../model/object-kinds.ts';
-import { type ActionGroup, PRIVILEGED, ROLES, type RoleName, USER_NETWORKING } from '../model/role.ts';
+import { type ActionGroup, PRIVILEGED, ROLES, type RoleName, USER_NETWORKING } from '../model/user/role.ts';
 
 /** An action that needs a role. */
 export interface Action {

@@ -1,6 +1,6 @@
 /** The actions and roles in the Cedar language. */
 import type { SubjectKind } from '../model/object-kinds.ts';
-import { ACTION_GROUPS, ROLE_NAMES, ROLES } from '../model/role.ts';
+import { ACTION_GROUPS, ROLE_NAMES, ROLES } from '../model/user/role.ts';
 import { ACTIONS } from './actions.ts';
 
 /** The entity type of a kind of resource. Users and keys as resources differ from users and keys as principals. */

@@ -6,9 +6,9 @@ import { type VolumeNames, volumesCalled } from '../api/volume-ref.ts';
 import type { OwnedVolume } from '../machine/snapshot/find.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { ownerOf, volumeOf } from '../machine/volume/volume-of.ts';
-import { vmVolumes } from '../model/vm.ts';
-import { projectOf } from '../model/vm-name.ts';
-import { lineOf } from '../model/volume.ts';
+import { vmVolumes } from '../model/vm/vm.ts';
+import { projectOf } from '../model/vm/vm-name.ts';
+import { lineOf } from '../model/volume/volume.ts';
 import type { Need } from './decide.ts';
 
 /** An action on a stored volume. */

@@ -1,8 +1,8 @@
 /** Decides whether a principal may do an action. */
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { type Grant, grantText, ROLE_NAMES, type RoleName, rolesIn } from '../model/role.ts';
-import { principalOf } from '../model/user.ts';
+import { type Grant, grantText, ROLE_NAMES, type RoleName, rolesIn } from '../model/user/role.ts';
+import { principalOf } from '../model/user/user.ts';
 import { roleAllows } from './actions.ts';
 
 /** A proven identity: the id of a key, or the user of a further socket. */

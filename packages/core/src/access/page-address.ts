@@ -1,8 +1,8 @@
 /** Where browsers find the web page. */
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import type { Host } from '../model/host.ts';
-import type { VmSpec } from '../model/vm.ts';
+import type { Host } from '../model/host/host.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
 
 /** Whether a URL works only on its own host. */
 function isLocal(url: string): boolean {

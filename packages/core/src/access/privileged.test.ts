@@ -1,5 +1,5 @@
 import t from 'tap';
-import { vmSpecSchema } from '../model/vm.ts';
+import { vmSpecSchema } from '../model/vm/vm.ts';
 import { whyPrivileged } from './privileged.ts';
 
 t.test("a member's flake is one word in the command that an admin is asked to run", async (t) => {

@@ -1,10 +1,10 @@
 /** Finds the parts of a spec that reach beyond the VM: into its host, or into other projects. */
 import type { ClusterState } from '../machine/state/state.ts';
-import { carrierOf } from '../model/network.ts';
-import type { Approved } from '../model/project.ts';
-import type { VmSpec } from '../model/vm.ts';
-import { wantedAddresses } from '../model/vm-address.ts';
-import { VM_FIELDS } from '../model/vm-fields/table.ts';
+import { carrierOf } from '../model/network/network.ts';
+import { wantedAddresses } from '../model/network/vm-address.ts';
+import type { Approved } from '../model/project/project.ts';
+import { VM_FIELDS } from '../model/vm/fields/table.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
 
 const GUARDED_FIELDS = VM_FIELDS.filter(({ mayBePrivileged }) => mayBePrivileged);
 

@@ -1,10 +1,10 @@
 /** The part of the audit log that belongs to one project. Stored lines never change, so this works on the way out. */
 import { findProject } from '../machine/project/find.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { SOCKET_PRINCIPAL } from '../model/actor.ts';
-import type { AuditLine } from '../model/audit.ts';
-import { rolesIn } from '../model/role.ts';
-import { projectOf } from '../model/vm-name.ts';
+import { SOCKET_PRINCIPAL } from '../model/user/actor.ts';
+import type { AuditLine } from '../model/user/audit.ts';
+import { rolesIn } from '../model/user/role.ts';
+import { projectOf } from '../model/vm/vm-name.ts';
 import { HIDDEN } from './hidden-names.ts';
 
 type Request = Extract<AuditLine, { type: 'change' | 'access' }>;

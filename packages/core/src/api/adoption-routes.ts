@@ -1,11 +1,11 @@
 /** Routes for microVMs and leftovers that n3x finds on hosts; `routes.ts` joins them with all others. */
 
 import { z } from 'zod';
-import { PLACES_MAX, placePathSchema } from '../model/data-place.ts';
 import { attributeSchema, flakeRefSchema, nameSchema } from '../model/names.ts';
-import { failoverSchema } from '../model/vm.ts';
-import { vmNameSchema } from '../model/vm-name.ts';
-import { volumeSizeSchema } from '../model/volume.ts';
+import { failoverSchema } from '../model/vm/vm.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
+import { PLACES_MAX, placePathSchema } from '../model/volume/data-place.ts';
+import { volumeSizeSchema } from '../model/volume/volume.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeQuerySchema, vmChangeResponseSchema } from './schemas.ts';

@@ -1,6 +1,6 @@
 /** Routes of the audit log; `routes.ts` joins them with all others. */
 import { z } from 'zod';
-import { auditGapSchema, auditLineSchema } from '../model/audit.ts';
+import { auditGapSchema, auditLineSchema } from '../model/user/audit.ts';
 import { routeTable } from './route.ts';
 
 /** Maximum number of lines of the past in one answer. */

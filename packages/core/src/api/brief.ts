@@ -1,7 +1,7 @@
 /** The short form of a VM, for tables of thousands. */
 import { z } from 'zod';
-import { revisionStateSchema } from '../model/revision.ts';
-import { vmStatusSchema } from '../model/vm.ts';
+import { revisionStateSchema } from '../model/vm/revision.ts';
+import { vmStatusSchema } from '../model/vm/vm.ts';
 import { listSchema, vmViewSchema } from './schemas.ts';
 
 /** A VM in a list or watch with `view=brief`. */

@@ -1,8 +1,8 @@
 /** Routes that clone and rename VMs; `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
-import { vmNameSchema } from '../model/vm-name.ts';
-import { INTERFACES_MAX, interfaceSchema } from '../model/vm-source.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
+import { INTERFACES_MAX, interfaceSchema } from '../model/vm/vm-source.ts';
 import { routeTable } from './route.ts';
 import { CHANGE } from './route-errors.ts';
 import { changeQuerySchema, vmChangeResponseSchema } from './schemas.ts';

@@ -1,6 +1,6 @@
 /** The request and the answer of `POST /v1/cluster/restore`. */
 import { z } from 'zod';
-import { targetSettingsSchema } from '../model/backup-target.ts';
+import { targetSettingsSchema } from '../model/backup/backup-target.ts';
 
 /** What to restore. */
 export const clusterRestoreRequestSchema = z.strictObject({

@@ -1,7 +1,7 @@
 /** Routes of the cluster as a whole; `routes.ts` joins them with all others. */
 
 import { z } from 'zod';
-import { clusterSourcesSchema, sourceRefsSchema } from '../model/sources.ts';
+import { clusterSourcesSchema, sourceRefsSchema } from '../model/cluster/sources.ts';
 import { BACKUP_MEDIA_TYPE } from './backup-file.ts';
 import { clusterRestoreRequestSchema, clusterRestoreViewSchema } from './cluster-restore.ts';
 import { noteShape } from './note-schemas.ts';

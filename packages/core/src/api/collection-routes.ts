@@ -1,16 +1,16 @@
 /** Routes that keep a cluster in files: plan, apply and export. */
 import { z } from 'zod';
 import { ERROR_CODES } from '../base/errors.ts';
-import { scheduleSettingsSchema } from '../model/backup-schedule.ts';
-import { targetSettingsSchema } from '../model/backup-target.ts';
-import { collectionNameSchema, DECLARED_KINDS, DECLARED_MAX } from '../model/collection.ts';
-import { deviceFields } from '../model/device.ts';
-import { imageRequestSchema } from '../model/image.ts';
+import { scheduleSettingsSchema } from '../model/backup/backup-schedule.ts';
+import { targetSettingsSchema } from '../model/backup/backup-target.ts';
+import { collectionNameSchema, DECLARED_KINDS, DECLARED_MAX } from '../model/collection/collection.ts';
+import { deviceFields } from '../model/device/device.ts';
+import { imageRequestSchema } from '../model/image/image.ts';
 import { labelsSchema, nameSchema } from '../model/names.ts';
-import { approvedSchema } from '../model/project.ts';
-import { protectionSchema } from '../model/protection.ts';
-import { powerSchema } from '../model/vm.ts';
-import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { approvedSchema } from '../model/project/project.ts';
+import { powerSchema } from '../model/vm/vm.ts';
+import { projectNameSchema, vmNameSchema } from '../model/vm/vm-name.ts';
+import { protectionSchema } from '../model/volume/protection.ts';
 import { networkCreateRequestSchema } from './network-schemas.ts';
 import { changedFieldsSchema, noteShape } from './note-schemas.ts';
 import { projectCreateRequestSchema } from './project-routes.ts';

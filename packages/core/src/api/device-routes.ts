@@ -8,7 +8,7 @@ import {
   mappingSchema,
   romSchema,
   serialSchema,
-} from '../model/device.ts';
+} from '../model/device/device.ts';
 import { nameSchema } from '../model/names.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';

@@ -1,8 +1,8 @@
 /** What a flake declares. n3xd asks n3xctl for it, with JSON on standard input and output. */
 import { z } from 'zod';
-import { collectionNameSchema, DECLARED_MAX } from '../model/collection.ts';
+import { sourceRefsSchema } from '../model/cluster/sources.ts';
+import { collectionNameSchema, DECLARED_MAX } from '../model/collection/collection.ts';
 import { flakeRefSchema } from '../model/names.ts';
-import { sourceRefsSchema } from '../model/sources.ts';
 import { declarationSchema } from './collection-routes.ts';
 
 /** Maximum number of collections of one flake. */

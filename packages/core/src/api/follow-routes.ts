@@ -1,6 +1,6 @@
 /** Routes of follows; `routes.ts` joins them with all others. */
 import { z } from 'zod';
-import { collectionNameSchema, DECLARED_KINDS } from '../model/collection.ts';
+import { collectionNameSchema, DECLARED_KINDS } from '../model/collection/collection.ts';
 import {
   commitSchema,
   followChangesSchema,
@@ -9,11 +9,11 @@ import {
   followSettingsSchema,
   namedCommitSchema,
   outcomeSchema,
-} from '../model/follow.ts';
+} from '../model/follow/follow.ts';
+import { openingSchema } from '../model/follow/window.ts';
 import { nameSchema } from '../model/names.ts';
-import { rolloutModeSchema, rolloutStepSchema } from '../model/rollout-host.ts';
-import { keyReferenceSchema } from '../model/user.ts';
-import { openingSchema } from '../model/window.ts';
+import { rolloutModeSchema, rolloutStepSchema } from '../model/rollout/rollout-host.ts';
+import { keyReferenceSchema } from '../model/user/user.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';

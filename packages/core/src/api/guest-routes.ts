@@ -1,6 +1,6 @@
 /** What a guest says about itself. Its host asks it on request. Nothing of it goes into the log, or into a decision. */
 import { z } from 'zod';
-import { vmNameSchema } from '../model/vm-name.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
 import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { ErrorCode } from '../base/errors.ts';
 import { flakeRefSchema, nameSchema } from '../model/names.ts';
-import { systemPathSchema } from '../model/rollout-host.ts';
+import { systemPathSchema } from '../model/rollout/rollout-host.ts';
 import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 

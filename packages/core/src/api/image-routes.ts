@@ -7,11 +7,11 @@ import {
   imageMachineSchema,
   imageProgressSchema,
   imageRequestSchema,
-} from '../model/image.ts';
-import { UPLOAD_UPGRADE } from '../model/image-names.ts';
+} from '../model/image/image.ts';
+import { UPLOAD_UPGRADE } from '../model/image/image-names.ts';
 import { nameSchema } from '../model/names.ts';
-import { momentSchema } from '../model/snapshot.ts';
-import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { momentSchema } from '../model/snapshot/snapshot.ts';
+import { projectNameSchema, vmNameSchema } from '../model/vm/vm-name.ts';
 import { noteShape } from './note-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';

@@ -1,7 +1,7 @@
 /** Requests and responses of the lock routes. */
 import { z } from 'zod';
-import { lockHolderSchema, lockReasonSchema, lockSchema, lockSlotsSchema, lockTtlSchema } from '../model/lock.ts';
-import { LOCK_DEFAULT_TTL_MS } from '../model/lock-timing.ts';
+import { lockHolderSchema, lockReasonSchema, lockSchema, lockSlotsSchema, lockTtlSchema } from '../model/lock/lock.ts';
+import { LOCK_DEFAULT_TTL_MS } from '../model/lock/lock-timing.ts';
 
 /** A lock as clients see it. */
 export const lockViewSchema = lockSchema.extend({

@@ -1,9 +1,9 @@
 /** Routes that move VMs: drains, migrations and rebalancing. `routes.ts` joins them with all others. */
 import { z } from 'zod';
-import { DRAIN_DEADLINE_MAX_SECONDS, drainModeSchema, drainParallelSchema, drainSchema } from '../model/drain.ts';
-import { MOVE_WISHES } from '../model/live.ts';
+import { DRAIN_DEADLINE_MAX_SECONDS, drainModeSchema, drainParallelSchema, drainSchema } from '../model/host/drain.ts';
+import { MOVE_WISHES } from '../model/move/live.ts';
 import { nameSchema } from '../model/names.ts';
-import { vmNameSchema } from '../model/vm-name.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
 import { noteShape } from './note-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';

@@ -1,10 +1,10 @@
 /** Routes for new machines; `routes.ts` joins them with all others. */
 
 import { z } from 'zod';
-import { bootImageSchema, DISCOVERY_MS_MAX } from '../model/boot-image.ts';
-import { bareMachineSchema } from '../model/hardware.ts';
-import { installFields, installSchema } from '../model/install.ts';
+import { bareMachineSchema } from '../model/host/hardware.ts';
 import { flakeRefSchema, nameSchema } from '../model/names.ts';
+import { bootImageSchema, DISCOVERY_MS_MAX } from '../model/netboot/boot-image.ts';
+import { installFields, installSchema } from '../model/netboot/install.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, readQuerySchema } from './schemas.ts';

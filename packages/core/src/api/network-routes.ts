@@ -1,10 +1,10 @@
 /** Routes of networks; `routes.ts` joins them with all others. */
 
 import { z } from 'zod';
+import { linkProfileSchema, shapeSecondsSchema } from '../model/host/shaping.ts';
 import { nameSchema } from '../model/names.ts';
-import { networkChangesSchema } from '../model/network.ts';
-import { linkProfileSchema, shapeSecondsSchema } from '../model/shaping.ts';
-import { vmNameSchema } from '../model/vm-name.ts';
+import { networkChangesSchema } from '../model/network/network.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
 import {
   networkChangeResponseSchema,
   networkCreateRequestSchema,

@@ -1,9 +1,9 @@
 /** Requests and responses of the network routes. */
 import { z } from 'zod';
-import { addressSchema } from '../model/ip-schema.ts';
 import { nameSchema } from '../model/names.ts';
-import { networkSchema, networkSpecSchema, releasedAddressSchema } from '../model/network.ts';
-import { vmNameSchema } from '../model/vm-name.ts';
+import { addressSchema } from '../model/network/ip-schema.ts';
+import { networkSchema, networkSpecSchema, releasedAddressSchema } from '../model/network/network.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
 import { noteShape } from './note-schemas.ts';
 
 const countSchema = z.int().min(0);

@@ -3,14 +3,14 @@
  * spellings or change a default. n3xd runs this on requests. Clients run it before they check with the same schemas.
  */
 import type { z } from 'zod';
-import { SYSTEM_TIMEOUTS } from '../model/boot-limits.ts';
-import { imageUrlSchema } from '../model/image.ts';
-import { shownUrl } from '../model/image-names.ts';
-import { plainMac } from '../model/mac.ts';
-import { approvedImageSchema } from '../model/project.ts';
+import { imageUrlSchema } from '../model/image/image.ts';
+import { shownUrl } from '../model/image/image-names.ts';
+import { plainMac } from '../model/network/mac.ts';
+import { approvedImageSchema } from '../model/project/project.ts';
 import { plainDigest, plainFolder, plainTime, plainUrl } from '../model/spellings.ts';
-import { sshKeySchema } from '../model/ssh-key-schema.ts';
-import { type VmSpec, vmSpecSchema } from '../model/vm.ts';
+import { sshKeySchema } from '../model/user/ssh-key-schema.ts';
+import { SYSTEM_TIMEOUTS } from '../model/vm/boot-limits.ts';
+import { type VmSpec, vmSpecSchema } from '../model/vm/vm.ts';
 
 type Respell = (text: string) => string;
 /** The fields of an object that have other spellings. A rule for a list applies to each item. */

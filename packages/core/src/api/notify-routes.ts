@@ -1,8 +1,8 @@
 /** Routes of warnings, and of the channels that send them; `routes.ts` joins them with all others. */
 import { z } from 'zod';
-import { channelSchema, channelSettingsSchema } from '../model/channel.ts';
+import { channelSchema, channelSettingsSchema } from '../model/channel/channel.ts';
 import { nameSchema } from '../model/names.ts';
-import { warningSchema } from '../model/warning.ts';
+import { warningSchema } from '../model/warning/warning.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';

@@ -1,9 +1,9 @@
 /** Routes that place VMs and explain placements; `routes.ts` joins them with all others. */
 import { z } from 'zod';
-import { decisionMakerSchema } from '../model/decision.ts';
 import { nameSchema } from '../model/names.ts';
-import { strategySchema } from '../model/placement.ts';
-import { vmNameSchema } from '../model/vm-name.ts';
+import { decisionMakerSchema } from '../model/placement/decision.ts';
+import { strategySchema } from '../model/placement/placement.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
 import { noteShape } from './note-schemas.ts';
 import { vmDataFields } from './replica-schemas.ts';
 import { routeTable } from './route.ts';

@@ -1,7 +1,7 @@
 /** Routes that switch the power of a host from outside. `routes.ts` joins them with all others. */
 import { z } from 'zod';
+import { powerMethodSchema } from '../model/host/power-method.ts';
 import { nameSchema } from '../model/names.ts';
-import { powerMethodSchema } from '../model/power-method.ts';
 import { routeTable } from './route.ts';
 import { CHANGE } from './route-errors.ts';
 import { changeResponseSchema } from './schemas.ts';

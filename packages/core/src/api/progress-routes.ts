@@ -1,7 +1,7 @@
 /** The route that says whether a host has followed a change. `routes.ts` joins it with all others. */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
-import { vmNameSchema } from '../model/vm-name.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
 import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 

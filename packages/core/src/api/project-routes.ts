@@ -1,9 +1,9 @@
 /** Routes of projects; `routes.ts` joins them with all others. */
 
 import { z } from 'zod';
-import { strategySchema } from '../model/placement.ts';
-import { approvedSchema, projectSchema, quotaChangesSchema, quotasSchema } from '../model/project.ts';
-import { projectNameSchema } from '../model/vm-name.ts';
+import { strategySchema } from '../model/placement/placement.ts';
+import { approvedSchema, projectSchema, quotaChangesSchema, quotasSchema } from '../model/project/project.ts';
+import { projectNameSchema } from '../model/vm/vm-name.ts';
 import { annotationRoutes } from './annotation-routes.ts';
 import { noteShape } from './note-schemas.ts';
 import { routeTable } from './route.ts';

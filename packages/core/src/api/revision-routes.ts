@@ -1,7 +1,7 @@
 /** Routes that update VMs and roll them back; `routes.ts` joins them with all others. */
 import { z } from 'zod';
-import { vmSpecSchema } from '../model/vm.ts';
-import { vmNameSchema } from '../model/vm-name.ts';
+import { vmSpecSchema } from '../model/vm/vm.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
 import { changedFieldsSchema } from './note-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import type { ErrorCode } from '../base/errors.ts';
 import { labelsSchema, nameSchema } from '../model/names.ts';
-import { ROLLOUT_HOSTS_MAX, rolloutSchema, rolloutSpecSchema } from '../model/rollout.ts';
-import { rolloutHostSchema, rolloutStepSchema } from '../model/rollout-host.ts';
+import { ROLLOUT_HOSTS_MAX, rolloutSchema, rolloutSpecSchema } from '../model/rollout/rollout.ts';
+import { rolloutHostSchema, rolloutStepSchema } from '../model/rollout/rollout-host.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';
 import { listQuerySchema, listSchema, logsQuerySchema, readQuerySchema } from './schemas.ts';

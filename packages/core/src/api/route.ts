@@ -2,7 +2,7 @@
 import type { z } from 'zod';
 import type { ErrorCode } from '../base/errors.ts';
 import type { SubjectKind } from '../model/object-kinds.ts';
-import type { ActionGroup } from '../model/role.ts';
+import type { ActionGroup } from '../model/user/role.ts';
 
 /** The response of a successful request. */
 export type RouteAnswer =

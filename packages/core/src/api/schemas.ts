@@ -5,15 +5,15 @@
 
 import { z } from 'zod';
 import { ERROR_CODES } from '../base/errors.ts';
-import { clusterSchema, clusterSettingsSchema, tokenSchema } from '../model/cluster.ts';
+import { clusterSchema, clusterSettingsSchema, tokenSchema } from '../model/cluster/cluster.ts';
 import { eventKindSchema, eventSchema } from '../model/event.ts';
-import { hostRoleSchema, hostSchema } from '../model/host.ts';
+import { hostRoleSchema, hostSchema } from '../model/host/host.ts';
 import { annotationChangesSchema, annotationsSchema, labelChangesSchema, nameSchema } from '../model/names.ts';
 import { KIND_NAMES } from '../model/object.ts';
-import { poolAbilitiesSchema, poolFailureSchema, poolHealthSchema } from '../model/pool.ts';
-import { failoverSchema, powerSchema, vmPhaseSchema, vmSchema, vmSpecSchema } from '../model/vm.ts';
-import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
-import { warningSchema } from '../model/warning.ts';
+import { failoverSchema, powerSchema, vmPhaseSchema, vmSchema, vmSpecSchema } from '../model/vm/vm.ts';
+import { projectNameSchema, vmNameSchema } from '../model/vm/vm-name.ts';
+import { poolAbilitiesSchema, poolFailureSchema, poolHealthSchema } from '../model/volume/pool.ts';
+import { warningSchema } from '../model/warning/warning.ts';
 import { noteShape } from './note-schemas.ts';
 import { hostDataFields, vmDataFields } from './replica-schemas.ts';
 import { standbyViewSchema } from './standby-view.ts';

@@ -1,7 +1,7 @@
 /** Routes of secrets; `routes.ts` joins them with all others. */
 import { z } from 'zod';
-import { followSchema, recipientSchema, secretHostsSchema } from '../model/secret.ts';
-import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { followSchema, recipientSchema, secretHostsSchema } from '../model/secret/secret.ts';
+import { projectNameSchema, vmNameSchema } from '../model/vm/vm-name.ts';
 import { noteShape } from './note-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';

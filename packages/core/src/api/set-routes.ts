@@ -1,8 +1,14 @@
 /** Routes of VM sets, with their requests and responses; `routes.ts` joins them with all others. */
 import { z } from 'zod';
-import { powerSchema, vmPhaseSchema, vmSpecSchema } from '../model/vm.ts';
-import { vmNameSchema } from '../model/vm-name.ts';
-import { maxUnavailableSchema, onFailureSchema, replicasSchema, templateSchema, vmSetSchema } from '../model/vm-set.ts';
+import {
+  maxUnavailableSchema,
+  onFailureSchema,
+  replicasSchema,
+  templateSchema,
+  vmSetSchema,
+} from '../model/set/vm-set.ts';
+import { powerSchema, vmPhaseSchema, vmSpecSchema } from '../model/vm/vm.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
 import { changedFieldsSchema, noteShape } from './note-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';

@@ -1,9 +1,9 @@
 /** Routes of snapshots, restores and failovers by hand; `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
-import { consistencySchema, snapshotPurposeSchema } from '../model/snapshot.ts';
-import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
-import { snapshotIdSchema } from '../model/volume.ts';
+import { consistencySchema, snapshotPurposeSchema } from '../model/snapshot/snapshot.ts';
+import { projectNameSchema, vmNameSchema } from '../model/vm/vm-name.ts';
+import { snapshotIdSchema } from '../model/volume/volume.ts';
 import { replacedViewSchema } from './replica-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, LIST, READ } from './route-errors.ts';

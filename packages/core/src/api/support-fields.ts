@@ -1,6 +1,6 @@
 /** The fields that a support bundle may contain. The text of a new field is left out until it is listed here. */
 import type { Redactor } from '../base/redaction.ts';
-import { VM_FIELDS } from '../model/vm-fields/table.ts';
+import { VM_FIELDS } from '../model/vm/fields/table.ts';
 
 /** The text that replaces a field which is not allowed. */
 export const LEFT_OUT = '[left out]';

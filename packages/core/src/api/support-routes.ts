@@ -1,7 +1,7 @@
 /** The route for a host's part of a support bundle. It needs no quorum. `routes.ts` joins it with all others. */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
-import { vmNameSchema } from '../model/vm-name.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
 import { routeTable } from './route.ts';
 
 /** Maximum number of VMs whose consoles one bundle contains. */

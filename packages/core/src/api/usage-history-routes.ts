@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import type { ErrorCode } from '../base/errors.ts';
 import { nameSchema } from '../model/names.ts';
-import { POOLS_MAX } from '../model/pool.ts';
 import { HISTORY_DAYS, HOST_METRICS, POOL_METRICS, VM_METRICS } from '../model/usage-history.ts';
-import { vmNameSchema } from '../model/vm-name.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
+import { POOLS_MAX } from '../model/volume/pool.ts';
 import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import type { ErrorCode } from '../base/errors.ts';
 import { nameSchema } from '../model/names.ts';
-import { POOLS_MAX } from '../model/pool.ts';
-import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
+import { projectNameSchema, vmNameSchema } from '../model/vm/vm-name.ts';
+import { POOLS_MAX } from '../model/volume/pool.ts';
 import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 

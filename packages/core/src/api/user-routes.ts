@@ -1,7 +1,7 @@
 /** Routes of users, keys and policies; `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
-import { grantSchema } from '../model/role.ts';
+import { grantSchema } from '../model/user/role.ts';
 import {
   deviceSchema,
   keyReferenceSchema,
@@ -10,7 +10,7 @@ import {
   secretHashSchema,
   userNameSchema,
   userSchema,
-} from '../model/user.ts';
+} from '../model/user/user.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';

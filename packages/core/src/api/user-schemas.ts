@@ -1,11 +1,11 @@
 /** Requests and responses about users, keys and policies. */
 import { z } from 'zod';
-import { viaSchema } from '../model/actor.ts';
-import { endpointSchema } from '../model/endpoint.ts';
+import { endpointSchema } from '../model/host/endpoint.ts';
 import { nameSchema } from '../model/names.ts';
-import { ACTION_GROUPS, grantSchema, ROLE_NAMES } from '../model/role.ts';
-import { keySchema, secretHashSchema, userSchema } from '../model/user.ts';
-import { projectNameSchema } from '../model/vm-name.ts';
+import { viaSchema } from '../model/user/actor.ts';
+import { ACTION_GROUPS, grantSchema, ROLE_NAMES } from '../model/user/role.ts';
+import { keySchema, secretHashSchema, userSchema } from '../model/user/user.ts';
+import { projectNameSchema } from '../model/vm/vm-name.ts';
 import { changeResponseSchema } from './schemas.ts';
 
 const DAY_SECONDS = 86_400;

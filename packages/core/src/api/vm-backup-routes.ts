@@ -1,12 +1,16 @@
 /** Routes of backups, exports and imports of VMs; `routes.ts` joins them with all others. */
 import { z } from 'zod';
-import { standingSchema } from '../model/backup-follow-ups.ts';
-import { backupJobSchema, manifestSchema } from '../model/backup-job.ts';
-import { backupScheduleSchema, scheduleChangesSchema, scheduleSettingsSchema } from '../model/backup-schedule.ts';
-import { backupTargetSchema, targetFilesSchema, targetSettingsSchema } from '../model/backup-target.ts';
+import { standingSchema } from '../model/backup/backup-follow-ups.ts';
+import { backupJobSchema, manifestSchema } from '../model/backup/backup-job.ts';
+import {
+  backupScheduleSchema,
+  scheduleChangesSchema,
+  scheduleSettingsSchema,
+} from '../model/backup/backup-schedule.ts';
+import { backupTargetSchema, targetFilesSchema, targetSettingsSchema } from '../model/backup/backup-target.ts';
 import { nameSchema } from '../model/names.ts';
-import { projectNameSchema, vmNameSchema } from '../model/vm-name.ts';
-import { warningSchema } from '../model/warning.ts';
+import { projectNameSchema, vmNameSchema } from '../model/vm/vm-name.ts';
+import { warningSchema } from '../model/warning/warning.ts';
 import { noteShape } from './note-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';

@@ -2,8 +2,8 @@
 
 import { z } from 'zod';
 import type { ErrorCode } from '../base/errors.ts';
-import { powerSchema } from '../model/vm.ts';
-import { vmNameSchema } from '../model/vm-name.ts';
+import { powerSchema } from '../model/vm/vm.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
 import { annotationRoutes } from './annotation-routes.ts';
 import { vmBriefListSchema } from './brief.ts';
 import { routeTable } from './route.ts';

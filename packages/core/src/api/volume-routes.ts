@@ -1,14 +1,14 @@
 /** Routes of volumes; `routes.ts` joins them with all others. */
 
 import { z } from 'zod';
-import { declarationSchema } from '../model/data-place.ts';
-import { keptVolumesSchema } from '../model/found-volumes.ts';
-import { mirrorEngineSchema } from '../model/mirror.ts';
+import { mirrorEngineSchema } from '../model/mirror/mirror.ts';
 import { nameSchema } from '../model/names.ts';
-import { protectionChangesSchema, protectionSchema } from '../model/protection.ts';
-import { volumeSchema } from '../model/vm.ts';
-import { vmNameSchema } from '../model/vm-name.ts';
-import { fileSystemSchema, volumeSizeSchema, volumeSourceSchema } from '../model/volume.ts';
+import { volumeSchema } from '../model/vm/vm.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
+import { declarationSchema } from '../model/volume/data-place.ts';
+import { keptVolumesSchema } from '../model/volume/found-volumes.ts';
+import { protectionChangesSchema, protectionSchema } from '../model/volume/protection.ts';
+import { fileSystemSchema, volumeSizeSchema, volumeSourceSchema } from '../model/volume/volume.ts';
 import { noteShape } from './note-schemas.ts';
 import { replacedViewSchema, replicasViewSchema } from './replica-schemas.ts';
 import { routeTable } from './route.ts';

@@ -5,9 +5,9 @@
 import { z } from 'zod';
 import { ERROR_CODES } from '../base/errors.ts';
 import { nameSchema } from '../model/names.ts';
-import { vmSpecSchema } from '../model/vm.ts';
-import { vmNameSchema } from '../model/vm-name.ts';
-import { maxUnavailableSchema, onFailureSchema } from '../model/vm-set.ts';
+import { maxUnavailableSchema, onFailureSchema } from '../model/set/vm-set.ts';
+import { vmSpecSchema } from '../model/vm/vm.ts';
+import { vmNameSchema } from '../model/vm/vm-name.ts';
 import { vmFateSchema } from './forecast-routes.ts';
 import { rolloutCreateRequestSchema } from './rollout-routes.ts';
 

@@ -6,8 +6,8 @@ import { checkInvariants } from '../machine/invariants.ts';
 import { SampleCluster, sampleSpec } from '../machine/sample.ts';
 import { said } from '../machine/snapshot/test-cluster.ts';
 import { warningsOf } from '../machine/warning/warnings.ts';
-import type { HostFacts } from '../model/host.ts';
-import { type NetworkChanges, type NetworkLink, networkSpecSchema } from '../model/network.ts';
+import type { HostFacts } from '../model/host/host.ts';
+import { type NetworkChanges, type NetworkLink, networkSpecSchema } from '../model/network/network.ts';
 import { networkNotes } from '../notes/network.ts';
 import { stepsTowards } from './steps.ts';
 

@@ -6,10 +6,10 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { Transaction } from '../machine/state/transaction.ts';
 import { draftUpdate } from '../machine/vm/update.ts';
 import { draftVm } from '../machine/vm/vm.ts';
-import type { CommitPlan } from '../model/follow.ts';
-import type { Vm } from '../model/vm.ts';
-import { memberSpec, type VmSet } from '../model/vm-set.ts';
-import { bootOf } from '../model/vm-source.ts';
+import type { CommitPlan } from '../model/follow/follow.ts';
+import { memberSpec, type VmSet } from '../model/set/vm-set.ts';
+import type { Vm } from '../model/vm/vm.ts';
+import { bootOf } from '../model/vm/vm-source.ts';
 import { specOf } from '../notes/vm-change.ts';
 
 /** The members of a set with its current template. One that would be refused is left out. */

@@ -13,9 +13,9 @@ import {
   type FollowNote,
   type FollowStep,
   isAmong,
-} from '../model/follow.ts';
+} from '../model/follow/follow.ts';
 import { levelOf, type NoteCode } from '../model/note.ts';
-import { vmVolumes } from '../model/vm.ts';
+import { vmVolumes } from '../model/vm/vm.ts';
 
 /** The steps of a commit show when it takes effect, and the follow itself makes the change. */
 const NEEDLESS: ReadonlySet<string> = new Set<NoteCode>([

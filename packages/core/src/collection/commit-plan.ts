@@ -15,7 +15,6 @@ import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { withKeptFields } from '../machine/vm/rollback.ts';
 import { needsBuild } from '../machine/vm/spec-changes.ts';
-import { CLASS_LABEL } from '../model/boot-image.ts';
 import {
   CHANGE_LENGTH_MAX,
   type CommitPlan,
@@ -27,10 +26,11 @@ import {
   type FollowStep,
   isAmong,
   UNATTENDED_SINCE,
-} from '../model/follow.ts';
-import { hostLabels, NIXOS } from '../model/host.ts';
-import { configurationsOf } from '../model/install.ts';
-import type { VmSpec } from '../model/vm.ts';
+} from '../model/follow/follow.ts';
+import { hostLabels, NIXOS } from '../model/host/host.ts';
+import { CLASS_LABEL } from '../model/netboot/boot-image.ts';
+import { configurationsOf } from '../model/netboot/install.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
 import { specOf } from '../notes/vm-change.ts';
 import { buildsOf } from './commit-builds.ts';
 import { keptNotes, notesOf, renameNotes } from './commit-notes.ts';

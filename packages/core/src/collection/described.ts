@@ -13,8 +13,8 @@ import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { notStoppedRefusal } from '../machine/volume/quiet.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
-import { NEW_CLUSTER_SETTINGS } from '../model/cluster.ts';
-import { wantedSpec } from '../model/pending.ts';
+import { NEW_CLUSTER_SETTINGS } from '../model/cluster/cluster.ts';
+import { wantedSpec } from '../model/pending/pending.ts';
 import {
   chosenMacs,
   isFenced,
@@ -24,9 +24,9 @@ import {
   type Volume,
   vmVolumes,
   withVolumeSpecs,
-} from '../model/vm.ts';
-import { declaredVolumes } from '../model/vm-data.ts';
-import { DEFAULT_POOL } from '../model/volume.ts';
+} from '../model/vm/vm.ts';
+import { declaredVolumes } from '../model/volume/vm-data.ts';
+import { DEFAULT_POOL } from '../model/volume/volume.ts';
 
 type DeclaredVm = Extract<Declaration, { kind: 'vm' }>;
 

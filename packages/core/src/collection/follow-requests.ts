@@ -6,8 +6,8 @@ import { parseJson } from '../base/json.ts';
 import { findDeclarable, isDeleting, referenceText } from '../machine/collection/members.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
-import type { Changing, Follow, FollowItem, FollowStep } from '../model/follow.ts';
-import { type Vm, type VmSpec, withVolumeSpecs } from '../model/vm.ts';
+import type { Changing, Follow, FollowItem, FollowStep } from '../model/follow/follow.ts';
+import { type Vm, type VmSpec, withVolumeSpecs } from '../model/vm/vm.ts';
 import { described } from './described.ts';
 
 /** The body that plans the rollout of a commit. Hosts that have left since its plan are left out. */

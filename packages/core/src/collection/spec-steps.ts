@@ -7,10 +7,10 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { needsBuild } from '../machine/vm/spec-changes.ts';
 import { positionOfNew } from '../machine/volume/attach.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
-import { plugProblem } from '../model/hot-plug.ts';
-import { wantedSpec } from '../model/pending.ts';
-import { type Vm, type VmSpec, type Volume, withVolumeSpecs } from '../model/vm.ts';
-import { whileStoppedText } from '../model/ways-around.ts';
+import { wantedSpec } from '../model/pending/pending.ts';
+import { type Vm, type VmSpec, type Volume, withVolumeSpecs } from '../model/vm/vm.ts';
+import { whileStoppedText } from '../model/vm/ways-around.ts';
+import { plugProblem } from '../model/volume/hot-plug.ts';
 
 const namesOf = (volumes: readonly Volume[]) => volumes.map(({ name }) => name);
 

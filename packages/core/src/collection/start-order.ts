@@ -1,7 +1,7 @@
 /** The start order among the VMs and sets in a user's files. */
 import type { Declaration } from '../api/collection-routes.ts';
 import { ERROR_CODES, type ErrorBody } from '../base/errors.ts';
-import { chainTo, cycleText, inStartOrder, predecessorNames } from '../model/start-order.ts';
+import { chainTo, cycleText, inStartOrder, predecessorNames } from '../model/start-order/start-order.ts';
 
 /** How a plan treats the start order. */
 export interface DeclaredOrder {

@@ -11,9 +11,9 @@ import { membersOf } from '../machine/set/set.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
-import { isFirstKind } from '../model/collection.ts';
-import { shownSource } from '../model/image.ts';
-import { FAMILIES } from '../model/ip.ts';
+import { isFirstKind } from '../model/collection/collection.ts';
+import { shownSource } from '../model/image/image.ts';
+import { FAMILIES } from '../model/network/ip.ts';
 import {
   completed,
   mtuOf,
@@ -21,13 +21,13 @@ import {
   type NetworkLink,
   type NetworkSpec,
   vxlanOf,
-} from '../model/network.ts';
-import { VXLAN_MAX } from '../model/network-limits.ts';
-import { type Approved, QUOTA_RESOURCES } from '../model/project.ts';
-import { unknownVolumeText } from '../model/spec-rules.ts';
-import { wantedAddresses } from '../model/vm-address.ts';
-import { declaredVolumes, leavesDataBehind, mayLoseData } from '../model/vm-data.ts';
-import { templateRevision } from '../model/vm-set.ts';
+} from '../model/network/network.ts';
+import { VXLAN_MAX } from '../model/network/network-limits.ts';
+import { wantedAddresses } from '../model/network/vm-address.ts';
+import { type Approved, QUOTA_RESOURCES } from '../model/project/project.ts';
+import { templateRevision } from '../model/set/vm-set.ts';
+import { unknownVolumeText } from '../model/vm/spec-rules.ts';
+import { declaredVolumes, leavesDataBehind, mayLoseData } from '../model/volume/vm-data.ts';
 import { specToStore } from './described.ts';
 import { specSteps } from './spec-steps.ts';
 

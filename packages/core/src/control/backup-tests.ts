@@ -8,11 +8,11 @@ import { restoreCommand } from '../machine/backup/restore-command.ts';
 import { splitVolumes } from '../machine/backup/save.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
-import type { BackupSchedule } from '../model/backup-schedule.ts';
-import type { Cluster } from '../model/cluster.ts';
-import { copyMib } from '../model/mirror.ts';
-import { declarationsOf } from '../model/vm-data.ts';
-import { projectOf, qualifiedName } from '../model/vm-name.ts';
+import type { BackupSchedule } from '../model/backup/backup-schedule.ts';
+import type { Cluster } from '../model/cluster/cluster.ts';
+import { copyMib } from '../model/mirror/mirror.ts';
+import { projectOf, qualifiedName } from '../model/vm/vm-name.ts';
+import { declarationsOf } from '../model/volume/vm-data.ts';
 
 function isFounded(state: ClusterState): state is ClusterState & { readonly cluster: Cluster } {
   return state.cluster !== undefined;

@@ -14,7 +14,7 @@ import { activeJobs } from '../machine/backup/queue.ts';
 import { staleUnfinished } from '../machine/backup/unfinished.ts';
 import { vmsOfProject } from '../machine/state/project-use.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { projectOf } from '../model/vm-name.ts';
+import { projectOf } from '../model/vm/vm-name.ts';
 import { planTest } from './backup-tests.ts';
 import type { Decision, LeaderView } from './decision.ts';
 

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { NotifyCluster } from '../machine/channel/test-cluster.ts';
 import { warningsOf } from '../machine/warning/warnings.ts';
-import { CHANNELS_MAX, NOTICES_MAX } from '../model/channel.ts';
+import { CHANNELS_MAX, NOTICES_MAX } from '../model/channel/channel.ts';
 
 const BEGAN = 'began host/n3/state';
 const ENDED = 'ended host/n3/state';

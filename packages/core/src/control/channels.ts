@@ -8,8 +8,8 @@ import { servers } from '../machine/secret/readers.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { AT_ONCE } from '../machine/warning/losses.ts';
 import { generalWarnings, vmWarnings } from '../machine/warning/warnings.ts';
-import { type Channel, hasTest } from '../model/channel.ts';
-import type { Warning } from '../model/warning.ts';
+import { type Channel, hasTest } from '../model/channel/channel.ts';
+import type { Warning } from '../model/warning/warning.ts';
 import type { Decision, LeaderView } from './decision.ts';
 import { LastingWarnings } from './lasting-warnings.ts';
 

@@ -1,8 +1,8 @@
 /** Input and output of the leader's controllers. The state is a further input. */
 
 import type { Command } from '../machine/command.ts';
-import type { HostTrouble } from '../model/host-trouble.ts';
-import type { Vm } from '../model/vm.ts';
+import type { HostTrouble } from '../model/host/host-trouble.ts';
+import type { Vm } from '../model/vm/vm.ts';
 import type { ConfChange, ConfState, LogIndex, NodeId } from '../raft/types.ts';
 
 /** The leader's knowledge of another node. */

@@ -6,11 +6,11 @@ import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
 import { setHold, sparesSets } from '../machine/set/spare.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { graceSecondsOf } from '../machine/vm/grace.ts';
-import type { Drain } from '../model/drain.ts';
-import type { Host } from '../model/host.ts';
-import { liveText } from '../model/live-text.ts';
-import { delaysDrain, displacedBy, isLeaving, moveOf } from '../model/move.ts';
-import { failoverWord, isFenced, type Vm } from '../model/vm.ts';
+import type { Drain } from '../model/host/drain.ts';
+import type { Host } from '../model/host/host.ts';
+import { liveText } from '../model/move/live-text.ts';
+import { delaysDrain, displacedBy, isLeaving, moveOf } from '../model/move/move.ts';
+import { failoverWord, isFenced, type Vm } from '../model/vm/vm.ts';
 import { relocate } from '../scheduler/relocation.ts';
 import { awaitedPeer, EXAMINED_PER_HOST } from './moves.ts';
 

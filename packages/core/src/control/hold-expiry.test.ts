@@ -1,6 +1,6 @@
 import t from 'tap';
 import { SampleCluster } from '../machine/sample.ts';
-import { networkSpecSchema } from '../model/network.ts';
+import { networkSpecSchema } from '../model/network/network.ts';
 import { HoldExpiry } from './hold-expiry.ts';
 
 /** A tenth longer than the hold that was asked for. */

@@ -4,8 +4,8 @@
  * network's version at the start of the count, and `apply` refuses it if the network has changed since.
  */
 import type { ClusterState } from '../machine/state/state.ts';
-import { leaderLimitMs } from '../model/lock-timing.ts';
-import type { Network } from '../model/network.ts';
+import { leaderLimitMs } from '../model/lock/lock-timing.ts';
+import type { Network } from '../model/network/network.ts';
 import type { Decision } from './decision.ts';
 
 /**

@@ -5,11 +5,11 @@
 import { hostsFor, poolFor, sourcesOf, takesImages } from '../machine/image/places.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { freeMib } from '../machine/volume/room.ts';
-import { type Host, hostZone } from '../model/host.ts';
-import { copyOn, IMAGE_HOLDERS, type Image, type ImageCopy, imageNameFor } from '../model/image.ts';
-import { neededImages } from '../model/image-uses.ts';
-import { moveTargetId } from '../model/move.ts';
-import { DEFAULT_POOL } from '../model/volume.ts';
+import { type Host, hostZone } from '../model/host/host.ts';
+import { copyOn, IMAGE_HOLDERS, type Image, type ImageCopy, imageNameFor } from '../model/image/image.ts';
+import { neededImages } from '../model/image/image-uses.ts';
+import { moveTargetId } from '../model/move/move.ts';
+import { DEFAULT_POOL } from '../model/volume/volume.ts';
 import type { Decision, LeaderView } from './decision.ts';
 
 /** Time in ms that a host may be unreachable before another one takes over its work, and its whole copy. */

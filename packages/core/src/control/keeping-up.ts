@@ -2,7 +2,7 @@
  * Tells whether the other hosts keep up with the log. A host that is heard but falls behind learns of no new VM, and of no
  * order to stop one. The leader treats it like a lost one.
  */
-import type { HostTrouble } from '../model/host-trouble.ts';
+import type { HostTrouble } from '../model/host/host-trouble.ts';
 import type { LogIndex, NodeId } from '../raft/types.ts';
 import type { LeaseRenewMessage } from '../wire/peer-message.ts';
 import { CONTROL_OPTIONS } from './decision.ts';

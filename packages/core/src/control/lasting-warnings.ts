@@ -4,8 +4,8 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
 import { AT_ONCE } from '../machine/warning/losses.ts';
 import { folded, warningKey } from '../machine/warning/warnings.ts';
-import { type Channel, NOTICE_TEXT_MAX, NOTICES_MAX } from '../model/channel.ts';
-import type { Warning } from '../model/warning.ts';
+import { type Channel, NOTICE_TEXT_MAX, NOTICES_MAX } from '../model/channel/channel.ts';
+import type { Warning } from '../model/warning/warning.ts';
 
 /** Each return of a warning doubles the time for which it must be gone, up to this many times the channel's setting. */
 const QUIET_FACTOR_MAX = 16;

@@ -4,8 +4,8 @@
  * renewal that it counted from, and `apply` refuses it if there was a later one.
  */
 import type { ClusterState } from '../machine/state/state.ts';
-import type { Lock, LockWaiter } from '../model/lock.ts';
-import { leaderLimitMs } from '../model/lock-timing.ts';
+import type { Lock, LockWaiter } from '../model/lock/lock.ts';
+import { leaderLimitMs } from '../model/lock/lock-timing.ts';
 import type { Decision } from './decision.ts';
 
 /** A session as counted by this leader. */

@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import t from 'tap';
 import { applyConfState } from '../machine/apply.ts';
 import { SAMPLE_START_MS, SampleCluster } from '../machine/sample.ts';
-import type { Host } from '../model/host.ts';
+import type { Host } from '../model/host/host.ts';
 import { Changer } from '../raft/confchange/changer.ts';
 import { Tracker } from '../raft/tracker/tracker.ts';
 import type { ConfChange, ConfState, NodeId } from '../raft/types.ts';

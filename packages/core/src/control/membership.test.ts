@@ -1,6 +1,6 @@
 import t from 'tap';
 import { applyConfState } from '../machine/apply.ts';
-import type { HostSettings } from '../model/host.ts';
+import type { HostSettings } from '../model/host/host.ts';
 import { conf, GRACE, MembershipLab, NOW, silent } from './test-lab.ts';
 
 const zone = (name: string, role: HostSettings['role'] = 'auto'): Partial<HostSettings> => ({

@@ -2,9 +2,9 @@
 
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import type { Host } from '../model/host.ts';
-import type { HostTrouble } from '../model/host-trouble.ts';
-import { isFenced } from '../model/vm.ts';
+import type { Host } from '../model/host/host.ts';
+import type { HostTrouble } from '../model/host/host-trouble.ts';
+import { isFenced } from '../model/vm/vm.ts';
 import { type ControlOptions, type Decision, heard, type LeaderView } from './decision.ts';
 
 /** Whether a host is reachable, or its trouble, as far as the leader can tell; otherwise undefined. */

@@ -11,13 +11,13 @@ import { vmSlot } from '../machine/state/indexes.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
 import { failureProblem, freeMib } from '../machine/volume/room.ts';
-import { isDraining } from '../model/drain.ts';
-import { type Host, hostZone } from '../model/host.ts';
-import { poolFailure } from '../model/pool.ts';
-import { withRoom } from '../model/reservation.ts';
-import { isTaken } from '../model/rollout-host.ts';
-import { hasViewed, holds } from '../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../model/vm.ts';
+import { isDraining } from '../model/host/drain.ts';
+import { type Host, hostZone } from '../model/host/host.ts';
+import { withRoom } from '../model/placement/reservation.ts';
+import { isTaken } from '../model/rollout/rollout-host.ts';
+import { hasViewed, holds } from '../model/snapshot/snapshot.ts';
+import { type Vm, vmVolumes } from '../model/vm/vm.ts';
+import { poolFailure } from '../model/volume/pool.ts';
 import type { Effort } from '../scheduler/effort.ts';
 
 /**

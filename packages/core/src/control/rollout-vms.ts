@@ -13,13 +13,13 @@ import { isRebooting } from '../machine/rollout/guard.ts';
 import { awaitedVms, listedVms, rebootHold, vmsAre } from '../machine/rollout/vms.ts';
 import { isServing, setHold } from '../machine/set/spare.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { DRAIN_PARALLEL } from '../model/drain.ts';
-import type { Host } from '../model/host.ts';
-import type { Rollout } from '../model/rollout.ts';
-import { hasNewSystem, isThrough, type RolloutHost } from '../model/rollout-host.ts';
-import { AFTER_TIMEOUT_SECONDS, WAITS_FOR_VM } from '../model/start-order.ts';
-import type { Vm } from '../model/vm.ts';
-import { isDisposable } from '../model/vm-data.ts';
+import { DRAIN_PARALLEL } from '../model/host/drain.ts';
+import type { Host } from '../model/host/host.ts';
+import type { Rollout } from '../model/rollout/rollout.ts';
+import { hasNewSystem, isThrough, type RolloutHost } from '../model/rollout/rollout-host.ts';
+import { AFTER_TIMEOUT_SECONDS, WAITS_FOR_VM } from '../model/start-order/start-order.ts';
+import type { Vm } from '../model/vm/vm.ts';
+import { isDisposable } from '../model/volume/vm-data.ts';
 import { isBetterOn, mayMove } from '../scheduler/rebalance.ts';
 
 /** Times on the leader's monotonic clock. Each lasts for as long as every pass asks for it. */

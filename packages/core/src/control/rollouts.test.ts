@@ -1,7 +1,7 @@
 import t from 'tap';
 import { SampleCluster } from '../machine/sample.ts';
 import { sampleRolloutSpec, sampleSystem } from '../machine/sample-rollout.ts';
-import type { RolloutHost } from '../model/rollout-host.ts';
+import type { RolloutHost } from '../model/rollout/rollout-host.ts';
 import type { LeaderView } from './decision.ts';
 import { Rollouts } from './rollouts.ts';
 

@@ -14,9 +14,9 @@ import { hostsOf, listed, newFailuresOf, whyOnlyVoter } from '../machine/rollout
 import { nextTurn, whyNotSwitch } from '../machine/rollout/turns.ts';
 import { isSettling } from '../machine/rollout/vms.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import type { Host } from '../model/host.ts';
-import { goesOn, isFinished, type Rollout } from '../model/rollout.ts';
-import { isTaken, isThrough, type RolloutHost } from '../model/rollout-host.ts';
+import type { Host } from '../model/host/host.ts';
+import { goesOn, isFinished, type Rollout } from '../model/rollout/rollout.ts';
+import { isTaken, isThrough, type RolloutHost } from '../model/rollout/rollout-host.ts';
 import { CONTROL_OPTIONS, type Decision, heard, type LeaderView } from './decision.ts';
 import { drainsTakeTurns, isMoveInFlight, wouldProgress } from './moves.ts';
 import { nextReturn, overdueReboot, overdueVms, type Timers } from './rollout-vms.ts';

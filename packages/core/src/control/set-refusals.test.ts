@@ -2,7 +2,7 @@ import t from 'tap';
 import type { Command } from '../machine/command.ts';
 import { SampleCluster, sampleSpec } from '../machine/sample.ts';
 import { warningsOf } from '../machine/warning/warnings.ts';
-import { networkSpecSchema } from '../model/network.ts';
+import { networkSpecSchema } from '../model/network/network.ts';
 import { planSets } from './vm-sets.ts';
 
 t.test('a set whose next member would be refused proposes nothing, and says why', async (t) => {

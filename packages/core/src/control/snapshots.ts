@@ -15,8 +15,8 @@ import { dataHostId, isUnchangedSince, replicaPlan } from '../machine/snapshot/r
 import { snapshotProblem } from '../machine/snapshot/request.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { failureProblem } from '../machine/volume/room.ts';
-import { holds, isPending, SNAPSHOTS_MAX, type Snapshot, snapshotIndex } from '../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../model/vm.ts';
+import { holds, isPending, SNAPSHOTS_MAX, type Snapshot, snapshotIndex } from '../model/snapshot/snapshot.ts';
+import { type Vm, vmVolumes } from '../model/vm/vm.ts';
 import { type Effort, searchesPerPass } from '../scheduler/effort.ts';
 import type { Decision, LeaderView } from './decision.ts';
 import { chooseReplicaHosts } from './replica-hosts.ts';

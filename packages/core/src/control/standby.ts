@@ -5,7 +5,7 @@
 import { inForce } from '../machine/in-force.ts';
 import { STANDBY_BATCH, type StandbyChoice } from '../machine/standby/commands.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { STANDBY_SINCE } from '../model/standby.ts';
+import { STANDBY_SINCE } from '../model/standby/standby.ts';
 import { chooseStandbyHosts } from '../scheduler/standby-hosts.ts';
 import type { Decision, LeaderView } from './decision.ts';
 

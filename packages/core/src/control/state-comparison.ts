@@ -2,8 +2,8 @@
 import { FINDINGS_MAX, type HostCommand } from '../machine/host/commands.ts';
 import { isCompared, isOutvoted, isServer } from '../machine/host/divergence.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { WITNESSES_MAX } from '../model/divergence.ts';
-import type { Host } from '../model/host.ts';
+import { WITNESSES_MAX } from '../model/cluster/divergence.ts';
+import type { Host } from '../model/host/host.ts';
 import type { LogIndex, NodeId } from '../raft/types.ts';
 
 type Hashes = ReadonlyMap<NodeId, string>;

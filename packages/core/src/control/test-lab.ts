@@ -1,8 +1,8 @@
 /** A cluster from its leader's point of view, for tests of the membership rules. */
 import { applyConfState } from '../machine/apply.ts';
 import { SampleCluster } from '../machine/sample.ts';
-import type { ClusterSettings } from '../model/cluster.ts';
-import type { HostSettings } from '../model/host.ts';
+import type { ClusterSettings } from '../model/cluster/cluster.ts';
+import type { HostSettings } from '../model/host/host.ts';
 import type { ConfState, NodeId } from '../raft/types.ts';
 import { CONTROL_OPTIONS, type Decision, type LeaderView, type PeerView } from './decision.ts';
 import { planMembership } from './membership.ts';

@@ -7,10 +7,10 @@ import type { RolloutControl, RolloutReport } from '../machine/rollout/commands.
 import { nextTurn } from '../machine/rollout/turns.ts';
 import { sampleSpec } from '../machine/sample.ts';
 import { sampleRolloutSpec, sampleSystem } from '../machine/sample-rollout.ts';
-import type { HostSettings } from '../model/host.ts';
-import { moveOf } from '../model/move.ts';
-import type { RolloutSpec } from '../model/rollout.ts';
-import type { VmPhase, VmStatus } from '../model/vm.ts';
+import type { HostSettings } from '../model/host/host.ts';
+import { moveOf } from '../model/move/move.ts';
+import type { RolloutSpec } from '../model/rollout/rollout.ts';
+import type { VmPhase, VmStatus } from '../model/vm/vm.ts';
 import { planRebalance } from '../scheduler/rebalance.ts';
 import { drainProgress } from './drain-progress.ts';
 import { planMoves } from './moves.ts';

@@ -5,8 +5,8 @@ import type { CommandResult } from '../machine/command-result.ts';
 import { checkInvariants, checkStep } from '../machine/invariants.ts';
 import { SampleCluster, sampleSpec } from '../machine/sample.ts';
 import { setProgress, whatSetWaitsFor } from '../machine/set/progress.ts';
-import type { Vm } from '../model/vm.ts';
-import { memberName, type VmSet } from '../model/vm-set.ts';
+import { memberName, type VmSet } from '../model/set/vm-set.ts';
+import type { Vm } from '../model/vm/vm.ts';
 import { nextSteps, planSets } from './vm-sets.ts';
 
 /** A template whose guests get ready, unless its memory is odd. */

@@ -7,7 +7,7 @@ import type { SetStep } from '../machine/set/commands.ts';
 import { isProven, nextToRestart, nextToUpdate, setProgress } from '../machine/set/progress.ts';
 import { isBeyondRescue } from '../machine/set/step.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { templateRevision, type VmSet } from '../model/vm-set.ts';
+import { templateRevision, type VmSet } from '../model/set/vm-set.ts';
 import type { Decision } from './decision.ts';
 
 /**

@@ -2,7 +2,7 @@
 import { firstFew } from '../base/first-few.ts';
 import { isOutvoted } from '../machine/host/divergence.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import type { Host } from '../model/host.ts';
+import type { Host } from '../model/host/host.ts';
 
 /** Maximum number of hosts named in one note. */
 const SHOWN = 4;

@@ -4,7 +4,7 @@ import { assert } from '../base/assert.ts';
 import { complete } from '../base/steps.ts';
 import { MirrorLab } from '../machine/mirror/test-cluster.ts';
 import { SAMPLE_START_MS, type SampleCluster, sampleSpec } from '../machine/sample.ts';
-import type { VmSpecInput } from '../model/vm.ts';
+import type { VmSpecInput } from '../model/vm/vm.ts';
 import { forecastDeaths, forecastHost } from './forecast.ts';
 import { snapshotOf } from './sandbox.ts';
 import { clusterWith } from './test-cluster.ts';

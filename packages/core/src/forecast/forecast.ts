@@ -3,9 +3,9 @@ import type { HostEvent, HostForecast, VmFate } from '../api/forecast-routes.ts'
 import type { Steps } from '../base/steps.ts';
 import { coldNote } from '../machine/move/obstacles.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { isDraining } from '../model/drain.ts';
-import { type Host, hostCapacity } from '../model/host.ts';
-import { isFenced, type Vm } from '../model/vm.ts';
+import { isDraining } from '../model/host/drain.ts';
+import { type Host, hostCapacity } from '../model/host/host.ts';
+import { isFenced, type Vm } from '../model/vm/vm.ts';
 import { fateOf, fateWithoutQuorum } from './fates.ts';
 import { Play } from './play.ts';
 import { Sandbox, type Snapshot } from './sandbox.ts';

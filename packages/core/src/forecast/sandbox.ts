@@ -6,7 +6,7 @@ import type { Command } from '../machine/command.ts';
 import { exclusives } from '../machine/state/occupancy.ts';
 import { type RecordObject, recordKey } from '../machine/state/record-codec.ts';
 import { ClusterState } from '../machine/state/state.ts';
-import type { Vm } from '../model/vm.ts';
+import type { Vm } from '../model/vm/vm.ts';
 
 /** The objects of a state at one index, without its history. They stay valid when the state moves on. */
 export interface Snapshot {

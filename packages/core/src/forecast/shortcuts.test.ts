@@ -8,7 +8,7 @@ import { SAMPLE_START_MS, SampleCluster } from '../machine/sample.ts';
 import { differences } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { arbitraryStep } from '../machine/test-arbitrary.ts';
-import type { VmSpecInput } from '../model/vm.ts';
+import type { VmSpecInput } from '../model/vm/vm.ts';
 import { SCHEDULE_LIMITS, schedule, scheduleInSteps } from '../scheduler/schedule.ts';
 import { forecastDeaths, forecastHost } from './forecast.ts';
 import { snapshotOf } from './sandbox.ts';

@@ -5,10 +5,10 @@ import { isReadyOn, needsStandby, readyHosts } from '../machine/standby/readines
 import type { ClusterState } from '../machine/state/state.ts';
 import { isConfined } from '../machine/user/guarded.ts';
 import { isVouched } from '../machine/vm/vouching.ts';
-import type { Host } from '../model/host.ts';
-import { problemWith, STANDBY_SINCE } from '../model/standby.ts';
-import type { Vm } from '../model/vm.ts';
-import { wantedBuild } from '../model/wanted-build.ts';
+import type { Host } from '../model/host/host.ts';
+import { problemWith, STANDBY_SINCE } from '../model/standby/standby.ts';
+import type { Vm } from '../model/vm/vm.ts';
+import { wantedBuild } from '../model/vm/wanted-build.ts';
 
 function mayCopy(state: ClusterState, vm: Vm, { id }: Host): boolean {
   return isVouched(state, id, wantedBuild(vm) ?? {});

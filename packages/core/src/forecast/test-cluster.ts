@@ -3,7 +3,7 @@ import { assert } from '../base/assert.ts';
 import { applyConfState } from '../machine/apply.ts';
 import { BOOTSTRAP_CONF_STATE } from '../machine/bootstrap.ts';
 import { SampleCluster } from '../machine/sample.ts';
-import type { VmSpecInput } from '../model/vm.ts';
+import type { VmSpecInput } from '../model/vm/vm.ts';
 
 /** A VM: its name, the id of its host, and its spec. */
 export type Placed = readonly [string, number, Partial<VmSpecInput>?];

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { volumeObstacle } from '../model/data-place-text.ts';
-import { vmSpecSchema } from '../model/vm.ts';
+import { vmSpecSchema } from '../model/vm/vm.ts';
+import { volumeObstacle } from '../model/volume/data-place-text.ts';
 import { locatePlaces, readPlaces } from './data-places.ts';
 
 const SPEC = vmSpecSchema.parse({ source: { kind: 'inline', volumes: [{ name: 'root', sizeMib: 8 }] } });

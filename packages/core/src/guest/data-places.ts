@@ -1,9 +1,9 @@
 /** Reads from a guest's configuration where it keeps data. Nix only lists the facts, and this file judges them. */
 
 import { z } from 'zod';
-import { type DataPlace, dataPlacesSchema, isOnDisk, UNKNOWN_PLACE } from '../model/data-place.ts';
-import { START_ARGUMENTS_SCRIPT } from '../model/live.ts';
-import type { VmSpec } from '../model/vm.ts';
+import { START_ARGUMENTS_SCRIPT } from '../model/move/live.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
+import { type DataPlace, dataPlacesSchema, isOnDisk, UNKNOWN_PLACE } from '../model/volume/data-place.ts';
 import { nixString } from './nix-text.ts';
 import { SECRETS_DISK } from './secrets.ts';
 

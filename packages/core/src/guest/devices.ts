@@ -2,8 +2,8 @@
  * The part of a runner for devices and shared folders. A runner is the same on every host, so it only names a file in
  * the VM's state directory. n3xd writes that before each start (`runner/device-config.ts`).
  */
-import { claimedDevices, sharesOf } from '../model/device-uses.ts';
-import type { VmSpec } from '../model/vm.ts';
+import { claimedDevices, sharesOf } from '../model/device/device-uses.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
 import { nixString } from './nix-text.ts';
 
 /** The file for QEMU's `-readconfig`. */

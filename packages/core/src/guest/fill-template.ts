@@ -3,7 +3,7 @@
  * result starts QEMU with the arguments that microvm.nix would have written (lib/runners/qemu.nix, lib/macvtap.nix,
  * nixos-modules/microvm/interfaces.nix). The evaluation with a whole nixpkgs compares both.
  */
-import { localName } from '../model/vm-name.ts';
+import { localName } from '../model/vm/vm-name.ts';
 import { type FlakeInput, inlineOf } from './flake-writer.ts';
 import { bootableMemoryMib } from './hardware.ts';
 import { backend, interfaceFiles, openMacvtaps, type Port, portsOf } from './interfaces.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { hypervisorSchema, vmSpecSchema } from '../model/vm.ts';
+import { hypervisorSchema, vmSpecSchema } from '../model/vm/vm.ts';
 import { type FlakeInput, findUnsupported, writeFlake } from './flake-writer.ts';
 import { testGuest } from './test-guests.ts';
 

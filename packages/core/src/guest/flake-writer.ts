@@ -7,10 +7,10 @@
  */
 
 import { assert } from '../base/assert.ts';
-import { usedDevices } from '../model/device-uses.ts';
-import { emulatedOn } from '../model/emulation.ts';
-import { FIRST_HARDWARE, hardwareOf, PANIC_HARDWARE } from '../model/hardware-revision.ts';
+import { usedDevices } from '../model/device/device-uses.ts';
 import type { NixSystem } from '../model/names.ts';
+import { emulatedOn } from '../model/placement/emulation.ts';
+import { FIRST_HARDWARE, hardwareOf, PANIC_HARDWARE } from '../model/vm/hardware-revision.ts';
 import {
   type Allocation,
   forwardsItself,
@@ -18,9 +18,9 @@ import {
   type InlineSource,
   type VmSpec,
   type Volume,
-} from '../model/vm.ts';
-import { localName } from '../model/vm-name.ts';
-import { type AttachedVolume, fileSystemLabel } from '../model/volume.ts';
+} from '../model/vm/vm.ts';
+import { localName } from '../model/vm/vm-name.ts';
+import { type AttachedVolume, fileSystemLabel } from '../model/volume/volume.ts';
 import { EMERGENCY_MODULE, UNITS_MODULE } from './boot-problems.ts';
 import { devicesModule } from './devices.ts';
 import { bootableMemoryMib, FIRECRACKER_MODULE, HARDWARE_MODULE, PANIC_MODULE } from './hardware.ts';

@@ -1,5 +1,5 @@
 /** What n3x adds to the machines of microvm.nix's runners, and what it corrects in them. */
-import type { VmSpec } from '../model/vm.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
 import { nixValue } from './nix-text.ts';
 
 /** The options of the balloon. It only takes pages that the guest reports as free, and never inflates. */

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { type VmSpecInput, vmSpecSchema } from '../model/vm.ts';
+import { type VmSpecInput, vmSpecSchema } from '../model/vm/vm.ts';
 import { findImpossible } from './hypervisor-limits.ts';
 
 type Inline = Extract<VmSpecInput['source'], { kind: 'inline' }>;

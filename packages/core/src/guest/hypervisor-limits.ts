@@ -1,9 +1,9 @@
 /** Specs that their hypervisor cannot run. */
 
-import { mayHaveAgent } from '../model/guest-agent.ts';
 import type { NixSystem } from '../model/names.ts';
-import type { VmSpec } from '../model/vm.ts';
-import { fileSystemLabel, tooSmall } from '../model/volume.ts';
+import { mayHaveAgent } from '../model/vm/guest-agent.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
+import { fileSystemLabel, tooSmall } from '../model/volume/volume.ts';
 import { findUnsupported } from './flake-writer.ts';
 import { HYPERVISOR_SUPPORT } from './hypervisor-support.ts';
 

@@ -3,7 +3,7 @@
  * silently ignores the option. Limits of the hypervisors themselves are from their own documentation.
  */
 import type { NixSystem } from '../model/names.ts';
-import type { Hypervisor, Interface, VmSpec } from '../model/vm.ts';
+import type { Hypervisor, Interface, VmSpec } from '../model/vm/vm.ts';
 
 interface Support {
   /** Network interface types that its runner supports. */

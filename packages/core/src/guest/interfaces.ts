@@ -1,5 +1,5 @@
 /** The network interfaces of a QEMU guest on the host's side, for the runners that n3x fills in or writes. */
-import { forwardsItself, type Interface } from '../model/vm.ts';
+import { forwardsItself, type Interface } from '../model/vm/vm.ts';
 import { type FlakeInput, inlineOf } from './flake-writer.ts';
 import { routeCommands } from './network.ts';
 import type { RunnerNotes } from './runner-modules.ts';

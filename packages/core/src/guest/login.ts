@@ -4,7 +4,7 @@
  * options are NixOS's (services.openssh, services.getty). From systemd 256 on, sshd also listens on AF_VSOCK
  * (systemd-ssh-generator(8)).
  */
-import type { InlineSource } from '../model/vm.ts';
+import type { InlineSource } from '../model/vm/vm.ts';
 import { HYPERVISOR_SUPPORT } from './hypervisor-support.ts';
 
 /** With a user's name appended, the file in the guest from which sshd takes the VM's keys for that user. */

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { type Allocation, inlineSourceSchema } from '../model/vm.ts';
-import type { AllocatedAddress } from '../model/vm-address.ts';
+import type { AllocatedAddress } from '../model/network/vm-address.ts';
+import { type Allocation, inlineSourceSchema } from '../model/vm/vm.ts';
 import { networkFiles, routeCommands } from './network.ts';
 
 type Interfaces = readonly Record<string, unknown>[];

@@ -6,10 +6,10 @@
  * A routed tap connects just the host and one guest. The host has the same link-local address on every tap, and the
  * guest has its own address without a subnet. So guests reach each other only through the host.
  */
-import { ADDRESS_BITS, FAMILIES, type Family } from '../model/ip.ts';
-import { NAME_DOMAIN } from '../model/network-limits.ts';
-import type { Allocation, InlineSource } from '../model/vm.ts';
-import type { AllocatedAddress } from '../model/vm-address.ts';
+import { ADDRESS_BITS, FAMILIES, type Family } from '../model/network/ip.ts';
+import { NAME_DOMAIN } from '../model/network/network-limits.ts';
+import type { AllocatedAddress } from '../model/network/vm-address.ts';
+import type { Allocation, InlineSource } from '../model/vm/vm.ts';
 
 /** The host's address as a routed guest sees it. */
 const HOST_ADDRESS: Readonly<Record<Family, string>> = { ipv4: '169.254.0.1', ipv6: 'fe80::1' };

@@ -2,7 +2,7 @@
  * Whether a guest that has booted one runner can run the system of another. A switch changes nothing outside of the guest, so the
  * runners may differ only in where they find that system (microvm.nix: nixos-modules/microvm/system.nix and store-disk.nix).
  */
-import { withoutAgentText } from '../model/switching.ts';
+import { withoutAgentText } from '../model/follow/switching.ts';
 
 /** The text of each file in a runner, by its path. */
 export type RunnerFiles = Readonly<Record<string, string>>;

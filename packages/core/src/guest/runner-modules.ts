@@ -1,8 +1,8 @@
 /** Modules that replace parts of microvm.nix and NixOS with the way n3x does them. */
 
 import { z } from 'zod';
-import { stateVersionSchema } from '../model/built.ts';
-import { START_ARGUMENTS_SCRIPT } from '../model/live.ts';
+import { START_ARGUMENTS_SCRIPT } from '../model/move/live.ts';
+import { stateVersionSchema } from '../model/vm/built.ts';
 import { LIST_PLACES } from './data-places.ts';
 import { expression, type NixExpression, nixString } from './nix-text.ts';
 import { SECRETS_DISK } from './secrets.ts';

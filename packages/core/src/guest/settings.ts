@@ -4,7 +4,7 @@
  */
 
 import { assert } from '../base/assert.ts';
-import type { Allocation, InlineSource } from '../model/vm.ts';
+import type { Allocation, InlineSource } from '../model/vm/vm.ts';
 import { earlyStep } from './early-step.ts';
 import { opensSshPort } from './login.ts';
 import { networkFiles } from './network.ts';

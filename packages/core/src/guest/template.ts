@@ -3,7 +3,7 @@
  * sources, modules and volumes have the same template. `fill-template.ts` makes their runners from it, which needs no
  * evaluation of NixOS. Only QEMU has templates. A VM without one is evaluated, but still shares its system.
  */
-import type { InlineSource } from '../model/vm.ts';
+import type { InlineSource } from '../model/vm/vm.ts';
 import { type FlakeInput, inlineOf, isKernelWord, ownOptions, type WrittenFlake, writeFlake } from './flake-writer.ts';
 import { hasRoomForBalloon } from './hypervisor-support.ts';
 import { expression } from './nix-text.ts';

@@ -1,8 +1,8 @@
 /** For tests: a VM as the writer of flakes takes it. */
 
-import { NEWEST_HARDWARE } from '../model/hardware-revision.ts';
-import { machineIdOf } from '../model/machine-id.ts';
-import { inlineSourceSchema, type VmSpecInput, vmSpecSchema } from '../model/vm.ts';
+import { NEWEST_HARDWARE } from '../model/vm/hardware-revision.ts';
+import { machineIdOf } from '../model/vm/machine-id.ts';
+import { inlineSourceSchema, type VmSpecInput, vmSpecSchema } from '../model/vm/vm.ts';
 import type { FlakeInput } from './flake-writer.ts';
 
 type SourceInput = Omit<Extract<VmSpecInput['source'], { kind: 'inline' }>, 'kind'>;

@@ -3,7 +3,7 @@
  * `/var/lib/nixos` (update-users-groups.pl). A guest whose root is in memory would allocate them again at each start, and
  * a new user could then take the id that owns another one's files on a volume.
  */
-import type { Volume } from '../model/vm.ts';
+import type { Volume } from '../model/vm/vm.ts';
 
 /** On a volume at one of these paths, NixOS remembers the ids itself. It may have come after the other volumes. */
 const REMEMBERING = ['/', '/var', '/var/lib', '/var/lib/nixos'];

@@ -1,5 +1,5 @@
 /** The guest's side of volumes: it grows and trims its file systems, and freezes them for a snapshot. */
-import type { Volume } from '../model/vm.ts';
+import type { Volume } from '../model/vm/vm.ts';
 import { expression, type NixExpression, nixString } from './nix-text.ts';
 
 /** Name of the serial port of the guest agent. It leaves the usual name to an agent of the user. */

@@ -1,6 +1,6 @@
 /** Which host keeps the history of a VM. */
-import type { Host } from '../model/host.ts';
-import { type Vm, vmVolumes } from '../model/vm.ts';
+import type { Host } from '../model/host/host.ts';
+import { type Vm, vmVolumes } from '../model/vm/vm.ts';
 
 /** The id of its host, or else of the host with its data. Without either, its history stays where it is. */
 export function keeperOf(vm: Vm): number | undefined {

@@ -1,6 +1,6 @@
 /** Recognises what a host has made for log entries that the cluster no longer has. */
 import type { ClusterState } from '../machine/state/state.ts';
-import { isLostIndex } from '../model/cluster.ts';
+import { isLostIndex } from '../model/cluster/cluster.ts';
 
 /** Whether a Raft index is from a time that was lost in a recovery of the cluster, or that this host has not applied yet. */
 export function isLostOrUnapplied(state: ClusterState, index: number): boolean {

@@ -5,8 +5,8 @@
  */
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeOf } from '../machine/volume/volume-of.ts';
-import { snapshotIndex } from '../model/snapshot.ts';
-import { madeAt } from '../model/volume.ts';
+import { snapshotIndex } from '../model/snapshot/snapshot.ts';
+import { madeAt } from '../model/volume/volume.ts';
 import type { ObservedVm } from '../ports/driver.ts';
 import type { Mark } from '../ports/mark.ts';
 import type { ObservedCopy, ObservedVolume } from '../ports/volumes.ts';

@@ -2,7 +2,7 @@
  * The address of the cluster, which follows the leader. The leader has it for a few seconds after each proof that it leads.
  * Then the kernel removes it, also if n3xd is dead. A new leader waits until nobody else can have it any more.
  */
-import { leaderLimitMs } from '../model/lock-timing.ts';
+import { leaderLimitMs } from '../model/lock/lock-timing.ts';
 
 /** In ms: how long a proof counts, from when it was asked for, and the time between two proofs. */
 const HOLD_MS = 6_000;

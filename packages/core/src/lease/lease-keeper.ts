@@ -12,11 +12,11 @@ import type { Command } from '../machine/command.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { awaitsBoot } from '../machine/vm/failover.ts';
 import { graceSecondsOf } from '../machine/vm/grace.ts';
-import { assignedAt } from '../model/frozen.ts';
-import type { Host } from '../model/host.ts';
-import { resetWaitMs } from '../model/kernel-watchdog.ts';
-import { holderLimitMs, leaderLimitMs, leaseTimingOf, renewEveryMs } from '../model/lease-timing.ts';
-import { isFenced } from '../model/vm.ts';
+import type { Host } from '../model/host/host.ts';
+import { resetWaitMs } from '../model/host/kernel-watchdog.ts';
+import { holderLimitMs, leaderLimitMs, leaseTimingOf, renewEveryMs } from '../model/host/lease-timing.ts';
+import { assignedAt } from '../model/vm/frozen.ts';
+import { isFenced } from '../model/vm/vm.ts';
 import type { LogIndex, NodeId, Term } from '../raft/types.ts';
 import type { LeaseGrantMessage, LeaseRenewMessage } from '../wire/peer-message.ts';
 

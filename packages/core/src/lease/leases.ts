@@ -11,18 +11,18 @@
  * 5. Before planned work a host gets a longer lease (`restart-lease.ts`, `planned-work.ts`).
  * 6. The only host of a cluster needs no fence (`single-host.ts`).
  *
- * The limits are in `model/lease-timing.ts`. This module joins both sides: the lease of this host and, while it is
+ * The limits are in `model/host/lease-timing.ts`. This module joins both sides: the lease of this host and, while it is
  * leader, those of all hosts. A leader renews its own lease by the same rules.
  */
 
 import type { Command } from '../machine/command.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { FROZEN } from '../model/frozen.ts';
-import type { Host } from '../model/host.ts';
-import { holderLimitMs, leaseTimingOf, renewEveryMs } from '../model/lease-timing.ts';
-import type { RestartCause } from '../model/restarting.ts';
-import { isFenced } from '../model/vm.ts';
+import type { Host } from '../model/host/host.ts';
+import { holderLimitMs, leaseTimingOf, renewEveryMs } from '../model/host/lease-timing.ts';
+import type { RestartCause } from '../model/host/restarting.ts';
+import { FROZEN } from '../model/vm/frozen.ts';
+import { isFenced } from '../model/vm/vm.ts';
 import type { FenceOutcome } from '../ports/fence.ts';
 import type { Ports } from '../ports/ports.ts';
 import { type LogIndex, NONE, type NodeId, type Term } from '../raft/types.ts';

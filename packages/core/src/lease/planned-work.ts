@@ -2,11 +2,11 @@
 import { inForce } from '../machine/in-force.ts';
 import { hostOf } from '../machine/rollout/guard.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import type { Host } from '../model/host.ts';
-import { moveOf } from '../model/move.ts';
-import { restartLeaseSeconds } from '../model/restart-lease.ts';
-import type { RestartCause } from '../model/restarting.ts';
-import { isFenced } from '../model/vm.ts';
+import type { Host } from '../model/host/host.ts';
+import { restartLeaseSeconds } from '../model/host/restart-lease.ts';
+import type { RestartCause } from '../model/host/restarting.ts';
+import { moveOf } from '../model/move/move.ts';
+import { isFenced } from '../model/vm/vm.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { LeaseState } from './host-lease.ts';
 

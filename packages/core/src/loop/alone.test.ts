@@ -2,7 +2,7 @@ import t from 'tap';
 import type { Command } from '../machine/command.ts';
 import { encodeProposal } from '../machine/proposal-codec.ts';
 import { SampleCluster } from '../machine/sample.ts';
-import type { VmSpecInput } from '../model/vm.ts';
+import type { VmSpecInput } from '../model/vm/vm.ts';
 import { ALONE_MS } from './alone.ts';
 import { TestHost, TestWorld } from './test-world.ts';
 

@@ -7,8 +7,8 @@ import type { CommandResult } from '../machine/command-result.ts';
 import { recordHash } from '../machine/state/record-hash.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { isConfined } from '../machine/user/guarded.ts';
-import { SOCKET_PRINCIPAL, type Stamp } from '../model/actor.ts';
-import type { Host } from '../model/host.ts';
+import type { Host } from '../model/host/host.ts';
+import { SOCKET_PRINCIPAL, type Stamp } from '../model/user/actor.ts';
 import type { NodeId } from '../raft/types.ts';
 
 /** Commands that the socket of a confined host may send about that host, with their actions in the audit log. */

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { SampleCluster } from '../machine/sample.ts';
-import type { Host } from '../model/host.ts';
+import type { Host } from '../model/host/host.ts';
 import { renew } from '../recovery/renew.ts';
 import { Exclusion, joinedLater } from './exclusion.ts';
 

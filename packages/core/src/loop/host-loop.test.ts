@@ -1,5 +1,5 @@
 import t from 'tap';
-import { vmSpecSchema } from '../model/vm.ts';
+import { vmSpecSchema } from '../model/vm/vm.ts';
 import { HAND_OVER_MS } from './hand-over.ts';
 import { DEFAULT_LOOP_OPTIONS } from './options.ts';
 import { TestWorld } from './test-world.ts';

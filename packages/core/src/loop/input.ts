@@ -1,7 +1,7 @@
 /** All inputs of a loop. The daemon and the simulator use nothing else. */
 
 import type { Command } from '../machine/command.ts';
-import type { Permit } from '../model/actor.ts';
+import type { Permit } from '../model/user/actor.ts';
 import type { DriverInput } from '../ports/driver-input.ts';
 import type { FenceOutcome } from '../ports/fence.ts';
 import type { StorageOutcome } from '../ports/storage.ts';

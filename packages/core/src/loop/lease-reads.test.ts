@@ -1,5 +1,5 @@
 import t from 'tap';
-import { vmSpecSchema } from '../model/vm.ts';
+import { vmSpecSchema } from '../model/vm/vm.ts';
 import { restsOnClock } from './input.ts';
 import { type TestHost, TestWorld } from './test-world.ts';
 

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import t from 'tap';
 import { drainProgress } from '../control/drain-progress.ts';
-import type { VmSpecInput } from '../model/vm.ts';
+import type { VmSpecInput } from '../model/vm/vm.ts';
 import { planRebalance } from '../scheduler/rebalance.ts';
 import { Fleet } from './test-fleet.ts';
 

@@ -4,7 +4,7 @@
 
 import { COMMAND_FORMATS } from '../machine/command.ts';
 import type { FormatRange } from '../machine/format-range.ts';
-import { DIRECT_HOSTS } from '../model/outage.ts';
+import { DIRECT_HOSTS } from '../model/cluster/outage.ts';
 import type { PeerAddress } from '../ports/transport.ts';
 import type { CompactionOptions } from './compaction.ts';
 

@@ -1,7 +1,7 @@
 /** The other hosts, and when they were last heard from. */
 import type { ClusterState } from '../machine/state/state.ts';
 import { isConfined } from '../machine/user/guarded.ts';
-import type { Host } from '../model/host.ts';
+import type { Host } from '../model/host/host.ts';
 import type { PeerAddress } from '../ports/transport.ts';
 import type { ConfState, NodeId } from '../raft/types.ts';
 

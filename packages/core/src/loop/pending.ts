@@ -5,7 +5,7 @@
 import type { Command } from '../machine/command.ts';
 import { digestOf, usedTwice } from '../machine/command-digest.ts';
 import type { CommandResult } from '../machine/command-result.ts';
-import type { Permit } from '../model/actor.ts';
+import type { Permit } from '../model/user/actor.ts';
 import type { ClientFailure, ClientPort, ReadOutcome } from '../ports/client.ts';
 
 /** A command that waits for its result. */

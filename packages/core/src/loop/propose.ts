@@ -3,7 +3,7 @@
 import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import type { Permit } from '../model/actor.ts';
+import type { Permit } from '../model/user/actor.ts';
 import type { TracePort } from '../ports/trace.ts';
 import type { Consensus } from './consensus.ts';
 import type { OwnProposals } from './own-proposals.ts';

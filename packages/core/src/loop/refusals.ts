@@ -9,7 +9,7 @@ import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
-import { REFUSAL_TEXT_MAX } from '../model/refusal.ts';
+import { REFUSAL_TEXT_MAX } from '../model/cluster/refusal.ts';
 
 /** So many refusals in a row may be lost races, and cause no delay. */
 const RACES_MAX = 4;

@@ -5,7 +5,7 @@
 import { type BackoffLimits, backoffDelay } from '../base/backoff.ts';
 import type { Command } from '../machine/command.ts';
 import { resyncSources } from '../machine/host/divergence.ts';
-import type { Host } from '../model/host.ts';
+import type { Host } from '../model/host/host.ts';
 import type { Ports } from '../ports/ports.ts';
 import type { LogIndex, NodeId } from '../raft/types.ts';
 import type { SnapshotAck, SnapshotChunk } from '../wire/peer-message.ts';

@@ -9,7 +9,7 @@ import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import { checkInvariants, checkStep } from '../machine/invariants.ts';
 import { SAMPLE_START_MS, type SampleCluster } from '../machine/sample.ts';
-import type { Vm, VmSpecInput } from '../model/vm.ts';
+import type { Vm, VmSpecInput } from '../model/vm/vm.ts';
 import type { ObservedVolume } from '../ports/volumes.ts';
 
 const CONF = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };

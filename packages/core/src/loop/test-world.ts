@@ -5,7 +5,7 @@
 import { SeededRandom } from '../base/random.ts';
 import { BOOTSTRAP_CONF_STATE, BOOTSTRAP_POSITION, bootstrapRecords } from '../machine/bootstrap.ts';
 import { COMMAND_FORMATS, type Command } from '../machine/command.ts';
-import type { HostFacts, HostSettings } from '../model/host.ts';
+import type { HostFacts, HostSettings } from '../model/host/host.ts';
 import type { CommandOutcome, ReadOutcome } from '../ports/client.ts';
 import type { DriverAction, ObservedVm } from '../ports/driver.ts';
 import type { StorageWrite, StoredState } from '../ports/storage.ts';

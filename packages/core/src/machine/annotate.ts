@@ -1,10 +1,10 @@
 /** Annotations: texts that users and programs attach to an object. n3x never interprets them. */
 
 import { ERROR_CODES } from '../base/errors.ts';
-import type { Host } from '../model/host.ts';
+import type { Host } from '../model/host/host.ts';
 import { ANNOTATIONS_MAX, type AnnotationChanges, type Annotations } from '../model/names.ts';
-import type { Project } from '../model/project.ts';
-import type { Vm } from '../model/vm.ts';
+import type { Project } from '../model/project/project.ts';
+import type { Vm } from '../model/vm/vm.ts';
 import type { ClusterCommand } from './cluster/commands.ts';
 import { findProject } from './project/find.ts';
 import { copyOf } from './state/in-order.ts';

@@ -2,8 +2,8 @@
  * The audit line of a log entry. It depends only on the entry and the state, so it is equal on all hosts. Hosts compare
  * these lines, so the line of an existing command format must never change.
  */
-import type { AuditedChange } from '../model/audit.ts';
-import { projectOf } from '../model/vm-name.ts';
+import type { AuditedChange } from '../model/user/audit.ts';
+import { projectOf } from '../model/vm/vm-name.ts';
 import type { ApplyOutcome } from './apply.ts';
 import { ACTOR_SINCE, type Command, type Proposal } from './command.ts';
 import { needsOf } from './command-needs.ts';

@@ -1,6 +1,6 @@
 /** The first state of a new cluster. */
-import { type ClusterSettings, DEFAULT_CLUSTER_SETTINGS } from '../model/cluster.ts';
-import type { HostFacts, HostSettings } from '../model/host.ts';
+import { type ClusterSettings, DEFAULT_CLUSTER_SETTINGS } from '../model/cluster/cluster.ts';
+import type { HostFacts, HostSettings } from '../model/host/host.ts';
 import type { ConfState } from '../raft/types.ts';
 import { inOrder } from './state/in-order.ts';
 import { encodeRecord, type RecordObject, recordKey } from './state/record-codec.ts';

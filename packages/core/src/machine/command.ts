@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { assert } from '../base/assert.ts';
-import { stampSchema } from '../model/actor.ts';
+import { stampSchema } from '../model/user/actor.ts';
 import type { FormatRange } from './format-range.ts';
 import { KINDS } from './kinds.ts';
 

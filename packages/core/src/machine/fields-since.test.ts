@@ -1,5 +1,5 @@
 import t from 'tap';
-import { inlineSourceSchema, type VmSpecInput, vmSpecSchema } from '../model/vm.ts';
+import { inlineSourceSchema, type VmSpecInput, vmSpecSchema } from '../model/vm/vm.ts';
 import type { Command } from './command.ts';
 import { newerFields, writtenIn } from './fields-since.ts';
 import { sampleFacts, sampleSettings } from './sample.ts';

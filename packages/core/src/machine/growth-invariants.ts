@@ -2,10 +2,10 @@
  * Checks that a host's capacity also holds after it reports that a build needs more than expected. Works entry by entry
  * and remembers earlier reports. Used by tests and the simulator, like `checkStep`.
  */
-import { hostCapacity } from '../model/host.ts';
-import { isLeaving } from '../model/move.ts';
+import { hostCapacity } from '../model/host/host.ts';
+import { isLeaving } from '../model/move/move.ts';
 import type { ObjectChange } from '../model/object.ts';
-import type { Vm, VmStatus } from '../model/vm.ts';
+import type { Vm, VmStatus } from '../model/vm/vm.ts';
 import type { ClusterState } from './state/state.ts';
 
 /** Remembers what the build of each VM needed so far. */

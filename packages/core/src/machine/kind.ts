@@ -3,9 +3,9 @@
  * all kinds.
  */
 import type { z } from 'zod';
-import type { Cluster } from '../model/cluster.ts';
+import type { Cluster } from '../model/cluster/cluster.ts';
 import type { ObjectChange } from '../model/object.ts';
-import type { ActionGroup } from '../model/role.ts';
+import type { ActionGroup } from '../model/user/role.ts';
 import type { Term } from '../raft/types.ts';
 import type { ClusterState } from './state/state.ts';
 import type { Transaction } from './state/transaction.ts';

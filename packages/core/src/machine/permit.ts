@@ -3,9 +3,9 @@
  * It only makes sure that nothing behind the decision has changed in between.
  */
 import { ERROR_CODES, type ErrorBody } from '../base/errors.ts';
-import type { Permit } from '../model/actor.ts';
-import type { VmSpec } from '../model/vm.ts';
-import { projectOf } from '../model/vm-name.ts';
+import type { Permit } from '../model/user/actor.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
+import { projectOf } from '../model/vm/vm-name.ts';
 import { stepsOf } from './collection/commands.ts';
 import type { Command } from './command.ts';
 import type { CommandResult } from './command-result.ts';

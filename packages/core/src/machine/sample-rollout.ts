@@ -1,5 +1,5 @@
 /** Example rollouts, for tests. */
-import type { RolloutSpec } from '../model/rollout.ts';
+import type { RolloutSpec } from '../model/rollout/rollout.ts';
 
 /** A spec that updates one host after the other. */
 export function sampleRolloutSpec(changes: Partial<RolloutSpec> = {}): RolloutSpec {

@@ -1,7 +1,7 @@
 /** Example objects and a small harness around `apply`, for tests and benchmarks. */
 import { assert } from '../base/assert.ts';
-import { type HostFacts, type HostSettings, NETWORKS, NIXOS } from '../model/host.ts';
-import { type VmSpec, type VmSpecInput, vmSpecSchema } from '../model/vm.ts';
+import { type HostFacts, type HostSettings, NETWORKS, NIXOS } from '../model/host/host.ts';
+import { type VmSpec, type VmSpecInput, vmSpecSchema } from '../model/vm/vm.ts';
 import { applyProposal } from './apply.ts';
 import { BOOTSTRAP_POSITION, bootstrapRecords } from './bootstrap.ts';
 import { COMMAND_FORMATS, type Command } from './command.ts';

@@ -1,6 +1,6 @@
 /** Plans for tests. No planner has checked them, so many fail halfway. */
 import * as fc from 'fast-check';
-import type { VmSpec } from '../model/vm.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
 import type { Item } from './collection/commands.ts';
 import { baseOf } from './collection/members.ts';
 import type { Command } from './command.ts';

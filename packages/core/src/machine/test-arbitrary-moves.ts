@@ -1,8 +1,8 @@
 /** Random commands about moves and drains, for property tests. Most of them fit the current state. */
 import fc from 'fast-check';
-import type { Host } from '../model/host.ts';
-import { moveOf, moveTargetId } from '../model/move.ts';
-import { type Vm, vmVolumes } from '../model/vm.ts';
+import type { Host } from '../model/host/host.ts';
+import { moveOf, moveTargetId } from '../model/move/move.ts';
+import { type Vm, vmVolumes } from '../model/vm/vm.ts';
 import type { Command } from './command.ts';
 import { loadsWithout } from './move/moving.ts';
 import { misfits } from './placement/fit.ts';

@@ -1,7 +1,7 @@
 /** Random histories of a VM with its own images and shares, for property tests. Most steps fit the current state. */
 import fc from 'fast-check';
-import type { DataPlace } from '../model/data-place.ts';
-import { type VmSpecInput, vmVolumes } from '../model/vm.ts';
+import { type VmSpecInput, vmVolumes } from '../model/vm/vm.ts';
+import type { DataPlace } from '../model/volume/data-place.ts';
 import type { Command } from './command.ts';
 import { DataCluster } from './snapshot/test-cluster.ts';
 import { pick } from './test-draws.ts';

@@ -1,7 +1,7 @@
 /** Random commands about rollouts. Most of them fit the current state. */
 import fc from 'fast-check';
-import { isFinished, needsRevision, type Rollout } from '../model/rollout.ts';
-import { isTaken, type RolloutHost } from '../model/rollout-host.ts';
+import { isFinished, needsRevision, type Rollout } from '../model/rollout/rollout.ts';
+import { isTaken, type RolloutHost } from '../model/rollout/rollout-host.ts';
 import type { Command } from './command.ts';
 import type { RolloutControl, RolloutReport } from './rollout/commands.ts';
 import { sampleRolloutSpec, sampleSystem } from './sample-rollout.ts';

@@ -1,6 +1,6 @@
 /** Commands about secrets, for tests. The state machine never opens anything, so keys and values are made up. */
 import * as fc from 'fast-check';
-import type { Wrap } from '../model/secret.ts';
+import type { Wrap } from '../model/secret/secret.ts';
 import type { Command } from './command.ts';
 import { sampleSpec } from './sample.ts';
 import type { ClusterState } from './state/state.ts';

@@ -1,7 +1,7 @@
 /** Random commands that update VMs and work on VM sets, for property tests. */
 import * as fc from 'fast-check';
-import type { Vm } from '../model/vm.ts';
-import { memberName, memberSpec, type VmSet } from '../model/vm-set.ts';
+import { memberName, memberSpec, type VmSet } from '../model/set/vm-set.ts';
+import type { Vm } from '../model/vm/vm.ts';
 import type { Command } from './command.ts';
 import { sampleSpec } from './sample.ts';
 import type { SetStep } from './set/commands.ts';

@@ -1,6 +1,6 @@
 /** Random commands about link profiles and shaped hosts. */
 import fc from 'fast-check';
-import { builtInFigures } from '../model/link-profile.ts';
+import { builtInFigures } from '../model/host/link-profile.ts';
 import type { Command } from './command.ts';
 import type { ClusterState } from './state/state.ts';
 

@@ -1,7 +1,7 @@
 /** Random commands about users, keys and policies, for property tests. */
 import fc from 'fast-check';
-import type { Grant } from '../model/role.ts';
-import { keyIdOf } from '../model/user.ts';
+import type { Grant } from '../model/user/role.ts';
+import { keyIdOf } from '../model/user/user.ts';
 import type { Command } from './command.ts';
 
 const name = fc.constantFrom('ops', 'dev');

@@ -1,6 +1,6 @@
 /** Random commands about volumes, for property tests. Most of them fit the current state. */
 import fc from 'fast-check';
-import { type Vm, vmVolumes } from '../model/vm.ts';
+import { type Vm, vmVolumes } from '../model/vm/vm.ts';
 import type { Command } from './command.ts';
 import type { ClusterState } from './state/state.ts';
 import { type Drawn, pick } from './test-draws.ts';

@@ -1,8 +1,8 @@
 /** Random steps for property tests. They use few names and hosts, so that commands interact. */
 import fc from 'fast-check';
-import { isLeaving } from '../model/move.ts';
-import { type NetworkSpec, networkSpecSchema } from '../model/network.ts';
-import { type Vm, type VmPhase, type VmSpecInput, vmSpecSchema } from '../model/vm.ts';
+import { isLeaving } from '../model/move/move.ts';
+import { type NetworkSpec, networkSpecSchema } from '../model/network/network.ts';
+import { type Vm, type VmPhase, type VmSpecInput, vmSpecSchema } from '../model/vm/vm.ts';
 import type { ConfState } from '../raft/types.ts';
 import type { Command } from './command.ts';
 import { COMMAND_FORMATS } from './command.ts';

@@ -1,7 +1,7 @@
 /** Events: the history of the cluster. */
 import { z } from 'zod';
-import { actorSchema } from './actor.ts';
 import { SUBJECT_KINDS } from './object-kinds.ts';
+import { actorSchema } from './user/actor.ts';
 
 /** What an event is about. Events about a host of a rollout are about the rollout. */
 export const eventKindSchema = z.enum(SUBJECT_KINDS).exclude(['rollouthost']);

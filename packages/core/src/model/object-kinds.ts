@@ -4,29 +4,29 @@
  */
 
 import type { z } from 'zod';
-import { backupJobSchema } from './backup-job.ts';
-import { backupScheduleSchema } from './backup-schedule.ts';
-import { backupTargetSchema } from './backup-target.ts';
-import { bootImageSchema } from './boot-image.ts';
-import { channelSchema } from './channel.ts';
-import { clusterSchema, tokenSchema } from './cluster.ts';
-import { deviceSchema } from './device.ts';
-import { followSchema } from './follow.ts';
-import { hostSchema } from './host.ts';
-import { imageSchema } from './image.ts';
-import { installSchema } from './install.ts';
-import { lockSchema } from './lock.ts';
-import { mirrorSchema } from './mirror.ts';
-import { networkSchema } from './network.ts';
-import { projectSchema } from './project.ts';
-import { rolloutSchema } from './rollout.ts';
-import { rolloutHostName, rolloutHostSchema } from './rollout-host.ts';
-import { secretSchema } from './secret.ts';
-import { snapshotSchema } from './snapshot.ts';
-import { keySchema, policySchema, userSchema } from './user.ts';
-import { vmSchema } from './vm.ts';
-import { vmSetSchema } from './vm-set.ts';
-import { storedVolumeSchema } from './volume.ts';
+import { backupJobSchema } from './backup/backup-job.ts';
+import { backupScheduleSchema } from './backup/backup-schedule.ts';
+import { backupTargetSchema } from './backup/backup-target.ts';
+import { channelSchema } from './channel/channel.ts';
+import { clusterSchema, tokenSchema } from './cluster/cluster.ts';
+import { deviceSchema } from './device/device.ts';
+import { followSchema } from './follow/follow.ts';
+import { hostSchema } from './host/host.ts';
+import { imageSchema } from './image/image.ts';
+import { lockSchema } from './lock/lock.ts';
+import { mirrorSchema } from './mirror/mirror.ts';
+import { bootImageSchema } from './netboot/boot-image.ts';
+import { installSchema } from './netboot/install.ts';
+import { networkSchema } from './network/network.ts';
+import { projectSchema } from './project/project.ts';
+import { rolloutSchema } from './rollout/rollout.ts';
+import { rolloutHostName, rolloutHostSchema } from './rollout/rollout-host.ts';
+import { secretSchema } from './secret/secret.ts';
+import { vmSetSchema } from './set/vm-set.ts';
+import { snapshotSchema } from './snapshot/snapshot.ts';
+import { keySchema, policySchema, userSchema } from './user/user.ts';
+import { vmSchema } from './vm/vm.ts';
+import { storedVolumeSchema } from './volume/volume.ts';
 
 export interface ObjectKind<Schema extends z.ZodType> {
   readonly schema: Schema;

@@ -1,8 +1,8 @@
 /** Notes on the volumes that a new spec adds to an existing VM. */
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import type { Note } from '../model/note.ts';
-import { smallDiskNotes } from '../model/root-disk.ts';
-import { bootOf, type VmSpec } from '../model/vm.ts';
+import { bootOf, type VmSpec } from '../model/vm/vm.ts';
+import { smallDiskNotes } from '../model/volume/root-disk.ts';
 
 /** Whether the guest keeps files below this path on a disk. */
 function hasFilesAt(spec: VmSpec, path: string): boolean {

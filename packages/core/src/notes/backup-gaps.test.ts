@@ -1,9 +1,9 @@
 import t from 'tap';
 import { activeJobs } from '../machine/backup/queue.ts';
 import { DataCluster } from '../machine/snapshot/test-cluster.ts';
-import { manifestSchema } from '../model/backup-job.ts';
+import { manifestSchema } from '../model/backup/backup-job.ts';
 import type { Note } from '../model/note.ts';
-import { type Vm, vmSpecSchema } from '../model/vm.ts';
+import { type Vm, vmSpecSchema } from '../model/vm/vm.ts';
 import { restoredGapNotes, savedGapNotes, scheduleGapNotes } from './backup-gaps.ts';
 import { notesOn } from './notes.ts';
 

@@ -3,16 +3,16 @@
 import { firstFew } from '../base/first-few.ts';
 import { hasLabels, hasOnlyUnsavedData } from '../machine/backup/due.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import type { Manifest } from '../model/backup-job.ts';
-import type { BackupSchedule } from '../model/backup-schedule.ts';
-import { dataPlacesText, unsavedText } from '../model/data-place-text.ts';
-import { claimedDevices, sharesOf } from '../model/device-uses.ts';
+import type { Manifest } from '../model/backup/backup-job.ts';
+import type { BackupSchedule } from '../model/backup/backup-schedule.ts';
+import { claimedDevices, sharesOf } from '../model/device/device-uses.ts';
 import type { Note } from '../model/note.ts';
-import { isExcluded } from '../model/protection.ts';
-import { bootOf, type Vm, type VmSpec, vmVolumes } from '../model/vm.ts';
-import { unsavedPlaces } from '../model/vm-data.ts';
-import { projectOf } from '../model/vm-name.ts';
-import type { VmSet } from '../model/vm-set.ts';
+import type { VmSet } from '../model/set/vm-set.ts';
+import { bootOf, type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
+import { projectOf } from '../model/vm/vm-name.ts';
+import { dataPlacesText, unsavedText } from '../model/volume/data-place-text.ts';
+import { isExcluded } from '../model/volume/protection.ts';
+import { unsavedPlaces } from '../model/volume/vm-data.ts';
 import { specOf } from './vm-change.ts';
 
 /** Maximum number of things of one kind that a note names. */

@@ -8,12 +8,12 @@ import { inForce } from '../machine/in-force.ts';
 import { liveCopyProblem } from '../machine/snapshot/request.ts';
 import { vmsOfProject } from '../machine/state/project-use.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import type { BackupSchedule } from '../model/backup-schedule.ts';
-import { targetsOf } from '../model/backup-schedule.ts';
-import type { BackupTarget } from '../model/backup-target.ts';
+import type { BackupSchedule } from '../model/backup/backup-schedule.ts';
+import { targetsOf } from '../model/backup/backup-schedule.ts';
+import type { BackupTarget } from '../model/backup/backup-target.ts';
 import type { Note } from '../model/note.ts';
-import { bootOf, type Vm } from '../model/vm.ts';
-import { projectOf } from '../model/vm-name.ts';
+import { bootOf, type Vm } from '../model/vm/vm.ts';
+import { projectOf } from '../model/vm/vm-name.ts';
 import { scheduleGapNotes } from './backup-gaps.ts';
 
 /** Maximum number of VMs of a schedule that get a note. */

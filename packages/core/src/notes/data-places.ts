@@ -1,10 +1,10 @@
 /** Notes about the images and shares of a guest's own configuration. */
 import { firstFew } from '../base/first-few.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { dataPlacesText, dataPlaceText, placeAdvice, volumeObstacle } from '../model/data-place-text.ts';
 import type { Note } from '../model/note.ts';
-import type { Vm } from '../model/vm.ts';
-import { bindingPlaces, declaredVolumes, placesOf, unsavedPlaces } from '../model/vm-data.ts';
+import type { Vm } from '../model/vm/vm.ts';
+import { dataPlacesText, dataPlaceText, placeAdvice, volumeObstacle } from '../model/volume/data-place-text.ts';
+import { bindingPlaces, declaredVolumes, placesOf, unsavedPlaces } from '../model/volume/vm-data.ts';
 
 /** For a VM that is deleted: the data that n3x did not make, and therefore leaves. */
 export function leftDataNotes(state: ClusterState, vm: Vm | undefined): Note[] {

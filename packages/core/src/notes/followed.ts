@@ -5,10 +5,10 @@ import { hasDrift } from '../machine/follow/guests.ts';
 import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { type Follow, UNATTENDED_SINCE } from '../model/follow.ts';
+import { type Follow, UNATTENDED_SINCE } from '../model/follow/follow.ts';
 import type { Note } from '../model/note.ts';
-import type { Vm } from '../model/vm.ts';
-import type { VmSet } from '../model/vm-set.ts';
+import type { VmSet } from '../model/set/vm-set.ts';
+import type { Vm } from '../model/vm/vm.ts';
 
 /** The follow that manages an object. */
 function followOf(state: ClusterState, object: Declarable | undefined): Follow | undefined {

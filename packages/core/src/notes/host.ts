@@ -3,7 +3,7 @@ import { firstFew } from '../base/first-few.ts';
 import { dataHostId } from '../machine/snapshot/replicas.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Note } from '../model/note.ts';
-import { labelPairs } from '../model/placement.ts';
+import { labelPairs } from '../model/placement/placement.ts';
 import { specOf } from './vm-change.ts';
 
 /** Maximum number of objects of one kind that a note names. */

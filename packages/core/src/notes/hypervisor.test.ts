@@ -1,6 +1,6 @@
 import t from 'tap';
 import { sampleFacts } from '../machine/sample.ts';
-import { type Hypervisor, type VmSpecInput, vmSpecSchema } from '../model/vm.ts';
+import { type Hypervisor, type VmSpecInput, vmSpecSchema } from '../model/vm/vm.ts';
 import { hypervisorNotes } from './hypervisor.ts';
 
 type Inline = Extract<VmSpecInput['source'], { kind: 'inline' }>;

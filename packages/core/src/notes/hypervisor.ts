@@ -1,10 +1,10 @@
 /** Limits of hypervisors and hosts that a user should know. */
 import { HYPERVISOR_SUPPORT } from '../guest/hypervisor-support.ts';
-import { emulatedOn, offersSystem } from '../model/emulation.ts';
-import type { Host } from '../model/host.ts';
-import { missingHyperV } from '../model/hyper-v.ts';
+import type { Host } from '../model/host/host.ts';
 import type { Note } from '../model/note.ts';
-import type { VmSpec } from '../model/vm.ts';
+import { emulatedOn, offersSystem } from '../model/placement/emulation.ts';
+import { missingHyperV } from '../model/vm/hyper-v.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
 
 /** Hosts named in one note. */
 const NAMED_HOSTS = 4;

@@ -4,11 +4,11 @@ import { imageOf } from '../machine/image/uses.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
-import { isMachineVolume } from '../model/boot-limits.ts';
-import type { Image } from '../model/image.ts';
+import type { Image } from '../model/image/image.ts';
 import type { Note } from '../model/note.ts';
-import { bootOf, type Vm, type VmSpec } from '../model/vm.ts';
-import { projectOf } from '../model/vm-name.ts';
+import { isMachineVolume } from '../model/vm/boot-limits.ts';
+import { bootOf, type Vm, type VmSpec } from '../model/vm/vm.ts';
+import { projectOf } from '../model/vm/vm-name.ts';
 
 /** The settings without which a system may not boot, with their flags. */
 const NEEDED = { firmware: '--firmware', os: '--os', diskBus: '--disk-bus' } as const;

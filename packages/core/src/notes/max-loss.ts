@@ -1,12 +1,12 @@
 import { inForce } from '../machine/in-force.ts';
 import { longestInterval } from '../machine/snapshot/replicas.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { resetWaitMs } from '../model/kernel-watchdog.ts';
-import { leaderLimitMs, leaseTimingOf } from '../model/lease-timing.ts';
+import { resetWaitMs } from '../model/host/kernel-watchdog.ts';
+import { leaderLimitMs, leaseTimingOf } from '../model/host/lease-timing.ts';
 import type { Note } from '../model/note.ts';
-import { blocksReplicas, poolNames } from '../model/pool.ts';
-import type { VmSpec } from '../model/vm.ts';
-import { DEFAULT_POOL } from '../model/volume.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
+import { blocksReplicas, poolNames } from '../model/volume/pool.ts';
+import { DEFAULT_POOL } from '../model/volume/volume.ts';
 
 /** Maximum number of hosts that a message names. */
 const HOSTS_NAMED = 3;

@@ -2,8 +2,8 @@
 import { unmatchedEnd } from '../machine/network/rules.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import type { Network } from '../model/network.ts';
-import { ruleText, selectorWords } from '../model/network-rule.ts';
+import type { Network } from '../model/network/network.ts';
+import { ruleText, selectorWords } from '../model/network/network-rule.ts';
 import type { Note } from '../model/note.ts';
 
 function givenToGuests({ spec }: Network): unknown {

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { sampleFacts, sampleSettings, sampleSpec } from '../machine/sample.ts';
 import { DataCluster } from '../machine/snapshot/test-cluster.ts';
-import type { VmSpecInput } from '../model/vm.ts';
+import type { VmSpecInput } from '../model/vm/vm.ts';
 import { newVmNotes } from './new-vm.ts';
 import { notesOn } from './notes.ts';
 

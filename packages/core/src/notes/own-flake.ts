@@ -1,9 +1,10 @@
 /** Notes on VMs that a user's own flake defines. */
-import { parseAttribute } from '../model/flake-attribute.ts';
-import { isInStore, isPinned } from '../model/flake-refs.ts';
+
 import type { Note } from '../model/note.ts';
-import { sizeFromFlakeText } from '../model/spec-rules.ts';
-import { type Vm, type VmSpec, vmSpecSchema } from '../model/vm.ts';
+import { parseAttribute } from '../model/vm/flake-attribute.ts';
+import { isInStore, isPinned } from '../model/vm/flake-refs.ts';
+import { sizeFromFlakeText } from '../model/vm/spec-rules.ts';
+import { type Vm, type VmSpec, vmSpecSchema } from '../model/vm/vm.ts';
 
 /** A note if the flake of a VM or set can never change. */
 export function fixedFlakeNotes(name: string, { source }: VmSpec): Note[] {

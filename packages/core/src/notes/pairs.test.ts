@@ -6,10 +6,10 @@ import { selects } from '../machine/backup/due.ts';
 import { checkInvariants } from '../machine/invariants.ts';
 import { snapshotsOf } from '../machine/snapshot/find.ts';
 import { volumeOf } from '../machine/volume/volume-of.ts';
-import { claimedDevices } from '../model/device-uses.ts';
-import { fits } from '../model/network-rule.ts';
+import { claimedDevices } from '../model/device/device-uses.ts';
+import { fits } from '../model/network/network-rule.ts';
 import type { Note, NoteCode } from '../model/note.ts';
-import { vmVolumes } from '../model/vm.ts';
+import { vmVolumes } from '../model/vm/vm.ts';
 import { PROD, Shop } from './test-shop.ts';
 import * as user from './test-verbs.ts';
 

@@ -4,8 +4,8 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { causesText, changedFields } from '../machine/vm/spec-changes.ts';
 import { awaitingStart, awaitsFence } from '../machine/vm/split-update.ts';
 import type { Note } from '../model/note.ts';
-import { wantedSpec } from '../model/pending.ts';
-import type { Vm } from '../model/vm.ts';
+import { wantedSpec } from '../model/pending/pending.ts';
+import type { Vm } from '../model/vm/vm.ts';
 
 /** The VM as it will be after its pending changes. Notes on their consequences are given when they are requested. */
 export function afterPending(state: ClusterState, vm: Vm): Vm {

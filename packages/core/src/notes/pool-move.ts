@@ -7,11 +7,11 @@ import { poolProblem } from '../machine/snapshot/request.ts';
 import { keptSnapshots } from '../machine/snapshot/standing.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
-import { isMachineVolume } from '../model/boot-limits.ts';
 import type { Note } from '../model/note.ts';
-import { isPoolInMemory, poolNames } from '../model/pool.ts';
-import { type Vm, type VmSpec, vmVolumes } from '../model/vm.ts';
-import { DEFAULT_POOL, lineOf, type VmVolume } from '../model/volume.ts';
+import { isMachineVolume } from '../model/vm/boot-limits.ts';
+import { type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
+import { isPoolInMemory, poolNames } from '../model/volume/pool.ts';
+import { DEFAULT_POOL, lineOf, type VmVolume } from '../model/volume/volume.ts';
 
 function* ofSnapshots(state: ClusterState, { volume, vm }: OwnedVolume, moved: VmVolume): Generator<Note> {
   const parts = keptSnapshots(state, volume).flatMap((one) => one.parts.filter(({ line }) => line === lineOf(volume)));

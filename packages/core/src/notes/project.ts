@@ -3,7 +3,7 @@ import { hasPassword, withoutSecrets } from '../base/url-secrets.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Note } from '../model/note.ts';
-import type { Project } from '../model/project.ts';
+import type { Project } from '../model/project/project.ts';
 
 /** For a new or changed project. */
 export function projectNotes(state: ClusterState, before: Project | undefined, after: Project): Note[] {

@@ -3,8 +3,8 @@ import { activeJobs } from '../machine/backup/queue.ts';
 import { sampleSpec } from '../machine/sample.ts';
 import { DataCluster } from '../machine/snapshot/test-cluster.ts';
 import { warningsOf } from '../machine/warning/warnings.ts';
-import { networkSpecSchema } from '../model/network.ts';
-import type { VmSpec } from '../model/vm.ts';
+import { networkSpecSchema } from '../model/network/network.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
 import { notesOn } from './notes.ts';
 import { effectNotes, rollbackNotes } from './vm-change.ts';
 

@@ -8,14 +8,14 @@ import { keptSnapshots } from '../machine/snapshot/standing.ts';
 import { vmsOfProject } from '../machine/state/project-use.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { interfacesOf } from '../machine/vm/reallocation.ts';
-import { poolEngine } from '../model/mirror.ts';
-import { fits, type GuestSelector, selectorWords } from '../model/network-rule.ts';
+import { poolEngine } from '../model/mirror/mirror.ts';
+import { fits, type GuestSelector, selectorWords } from '../model/network/network-rule.ts';
 import type { Note } from '../model/note.ts';
-import { hasPair, labelPairs } from '../model/placement.ts';
-import { isFenced, type Vm, vmVolumes } from '../model/vm.ts';
-import { isDisposable, isHostBound } from '../model/vm-data.ts';
-import { projectOf } from '../model/vm-name.ts';
-import { lineOf, type VmVolume } from '../model/volume.ts';
+import { hasPair, labelPairs } from '../model/placement/placement.ts';
+import { isFenced, type Vm, vmVolumes } from '../model/vm/vm.ts';
+import { projectOf } from '../model/vm/vm-name.ts';
+import { isDisposable, isHostBound } from '../model/volume/vm-data.ts';
+import { lineOf, type VmVolume } from '../model/volume/volume.ts';
 
 /** Maximum number of labels or selectors that a note names. */
 const NAMED = 4;

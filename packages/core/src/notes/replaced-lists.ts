@@ -1,11 +1,11 @@
 /** A repeatable flag replaces its whole list, where its user may have meant to add to it. */
 import { firstFew } from '../base/first-few.ts';
-import type { Network } from '../model/network.ts';
-import { ruleText } from '../model/network-rule.ts';
+import type { Network } from '../model/network/network.ts';
+import { ruleText } from '../model/network/network-rule.ts';
 import type { Note } from '../model/note.ts';
-import { labelPairs } from '../model/placement.ts';
-import type { VmSpec } from '../model/vm.ts';
-import { VM_LISTS } from '../model/vm-lists.ts';
+import { labelPairs } from '../model/placement/placement.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
+import { VM_LISTS } from '../model/vm/vm-lists.ts';
 
 /** Maximum number of items that a note names. */
 const NAMED = 4;

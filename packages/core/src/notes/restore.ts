@@ -6,8 +6,8 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { Transaction } from '../machine/state/transaction.ts';
 import { draftUpdate } from '../machine/vm/update.ts';
 import type { Note } from '../model/note.ts';
-import type { Snapshot } from '../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../model/vm.ts';
+import type { Snapshot } from '../model/snapshot/snapshot.ts';
+import { type Vm, vmVolumes } from '../model/vm/vm.ts';
 
 /** For a VM after the request. */
 export function stopNotes(vm: Vm | undefined): Note[] {

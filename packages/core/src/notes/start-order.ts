@@ -2,9 +2,9 @@
 import { vmOrSet } from '../machine/start-order/graph.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Note } from '../model/note.ts';
-import { predecessorNames } from '../model/start-order.ts';
-import type { VmSpec } from '../model/vm.ts';
-import { templateRevision } from '../model/vm-set.ts';
+import { templateRevision } from '../model/set/vm-set.ts';
+import { predecessorNames } from '../model/start-order/start-order.ts';
+import type { VmSpec } from '../model/vm/vm.ts';
 
 /** The notes for the predecessors in `spec` that `before` lacks. */
 export function* startOrderNotes(state: ClusterState, name: string, spec: VmSpec, before?: VmSpec): Generator<Note> {

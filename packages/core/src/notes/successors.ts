@@ -4,11 +4,11 @@ import { isUnwanted } from '../machine/deletion/guard.ts';
 import { replicaPlan } from '../machine/snapshot/replicas.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
-import { hasFixedAddress } from '../model/fixed-address.ts';
+import { hasFixedAddress } from '../model/network/fixed-address.ts';
 import type { Note } from '../model/note.ts';
-import { type Vm, type VmSpec, vmVolumes } from '../model/vm.ts';
-import { memberName } from '../model/vm-set.ts';
-import type { VmVolume } from '../model/volume.ts';
+import { memberName } from '../model/set/vm-set.ts';
+import { type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
+import type { VmVolume } from '../model/volume/volume.ts';
 import { endedProtections } from './protections.ts';
 import { returningKeyNotes } from './vm-change.ts';
 

@@ -3,10 +3,10 @@
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
-import { isMachineVolume, ROOT_VOLUME } from '../model/boot-limits.ts';
 import type { Note } from '../model/note.ts';
-import { bootOf, type Vm, type VmSpec, vmVolumes } from '../model/vm.ts';
-import type { StoredVolume, VmVolume } from '../model/volume.ts';
+import { isMachineVolume, ROOT_VOLUME } from '../model/vm/boot-limits.ts';
+import { bootOf, type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
+import type { StoredVolume, VmVolume } from '../model/volume/volume.ts';
 
 /** A guest finds its root by the id of a partition or a file system. Copies of a disk, or of one image, share these ids. */
 function mayBeBooted(spec: VmSpec, { uid, fsType, name, madeAs = name, madeFrom }: StoredVolume): boolean {

@@ -1,9 +1,9 @@
 /** Notes about secrets that hosts get as the files of a backup target. A target knows only their paths. */
 import { firstFew } from '../base/first-few.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import type { BackupTarget } from '../model/backup-target.ts';
+import type { BackupTarget } from '../model/backup/backup-target.ts';
 import type { Note } from '../model/note.ts';
-import type { Secret } from '../model/secret.ts';
+import type { Secret } from '../model/secret/secret.ts';
 
 /** Hosts write secrets into the folder `secrets` beside their API socket. */
 function isFileOf({ name }: Secret, path: string | undefined): boolean {

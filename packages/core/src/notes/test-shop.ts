@@ -9,11 +9,11 @@ import type { CommandResult } from '../machine/command-result.ts';
 import { card } from '../machine/device/test-cluster.ts';
 import { sampleSpec } from '../machine/sample.ts';
 import { DataCluster } from '../machine/snapshot/test-cluster.ts';
-import { moveOf } from '../model/move.ts';
-import { networkSpecSchema } from '../model/network.ts';
-import { type Vm, type VmSpec, vmVolumes } from '../model/vm.ts';
-import type { VmSet } from '../model/vm-set.ts';
-import type { VmVolume } from '../model/volume.ts';
+import { moveOf } from '../model/move/move.ts';
+import { networkSpecSchema } from '../model/network/network.ts';
+import type { VmSet } from '../model/set/vm-set.ts';
+import { type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
+import type { VmVolume } from '../model/volume/volume.ts';
 
 /** The labels that the schedule, a network rule and a placement rule look for. */
 export const PROD = { tier: 'prod' };

@@ -5,7 +5,7 @@ import { newestReplica } from '../machine/snapshot/replicas.ts';
 import { keptSnapshots } from '../machine/snapshot/standing.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import type { Note } from '../model/note.ts';
-import { mapVolumes, type VmSpec } from '../model/vm.ts';
+import { mapVolumes, type VmSpec } from '../model/vm/vm.ts';
 import { notesOn } from './notes.ts';
 import { endedSince } from './protections.ts';
 import { copyNotes, deletionNotes, relocationNotes } from './successors.ts';

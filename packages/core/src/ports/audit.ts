@@ -1,5 +1,5 @@
 /** The audit log of one host. */
-import type { AuditedChange } from '../model/audit.ts';
+import type { AuditedChange } from '../model/user/audit.ts';
 
 /** What a shell implements to record changes. */
 export interface AuditPort {

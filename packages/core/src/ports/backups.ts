@@ -3,12 +3,12 @@
  * the outcome comes back as a `backupDone` input. Actions end with n3xd. A job has at most one action at a time.
  * Those of several jobs may use one target.
  */
-import type { Cursor, Manifest } from '../model/backup-job.ts';
-import type { BackupTarget, Slices, StateResult } from '../model/backup-target.ts';
-import type { Image } from '../model/image.ts';
-import type { Snapshot } from '../model/snapshot.ts';
-import type { Listing, Stored } from '../model/stored-backup.ts';
-import type { HostVolume, VmVolume } from '../model/volume.ts';
+import type { Cursor, Manifest } from '../model/backup/backup-job.ts';
+import type { BackupTarget, Slices, StateResult } from '../model/backup/backup-target.ts';
+import type { Listing, Stored } from '../model/backup/stored-backup.ts';
+import type { Image } from '../model/image/image.ts';
+import type { Snapshot } from '../model/snapshot/snapshot.ts';
+import type { HostVolume, VmVolume } from '../model/volume/volume.ts';
 
 /** A VM as of one moment. */
 interface Saved {

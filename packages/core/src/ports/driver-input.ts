@@ -1,5 +1,5 @@
-import type { Cursor } from '../model/backup-job.ts';
-import type { HostFacts, HostSettings } from '../model/host.ts';
+import type { Cursor } from '../model/backup/backup-job.ts';
+import type { HostFacts, HostSettings } from '../model/host/host.ts';
 import type { BackupOutcome } from './backups.ts';
 import type { DriverOutcome, ObservedVm } from './driver.ts';
 import type { FollowOutcome } from './follow.ts';

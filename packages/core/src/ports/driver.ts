@@ -4,20 +4,20 @@
  * input that shows the effect of an action comes before its `driverDone`.
  */
 
-import type { BootIdentity } from '../model/boot.ts';
-import type { Built, Pin } from '../model/built.ts';
-import type { UnitsReport } from '../model/console-signs.ts';
-import type { Declaration } from '../model/data-place.ts';
-import type { NamedMapping } from '../model/device.ts';
-import type { Keyed, WantedKeys } from '../model/guest-keys.ts';
-import type { Killed } from '../model/killed.ts';
-import type { BootState, Processor } from '../model/live.ts';
-import type { Evaluated } from '../model/revision.ts';
-import type { Allocation, InlineSource, Power, VmSpec } from '../model/vm.ts';
-import type { SeenAddress } from '../model/vm-address.ts';
-import type { VmIo } from '../model/vm-io.ts';
-import type { Need } from '../model/vm-pins.ts';
-import type { AttachedVolume } from '../model/volume.ts';
+import type { NamedMapping } from '../model/device/device.ts';
+import type { BootState, Processor } from '../model/move/live.ts';
+import type { SeenAddress } from '../model/network/vm-address.ts';
+import type { BootIdentity } from '../model/vm/boot.ts';
+import type { Built, Pin } from '../model/vm/built.ts';
+import type { UnitsReport } from '../model/vm/console-signs.ts';
+import type { Keyed, WantedKeys } from '../model/vm/guest-keys.ts';
+import type { Killed } from '../model/vm/killed.ts';
+import type { Evaluated } from '../model/vm/revision.ts';
+import type { Allocation, InlineSource, Power, VmSpec } from '../model/vm/vm.ts';
+import type { VmIo } from '../model/vm/vm-io.ts';
+import type { Need } from '../model/vm/vm-pins.ts';
+import type { Declaration } from '../model/volume/data-place.ts';
+import type { AttachedVolume } from '../model/volume/volume.ts';
 import type { Incoming, LiveAction, Transfer } from './live.ts';
 import type { Mark } from './mark.ts';
 import type { ObservedSwitch, SwitchAction } from './switch.ts';

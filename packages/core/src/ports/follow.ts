@@ -1,6 +1,6 @@
 /** What a follow needs outside of the loop: Git, Nix, and requests to the API with its key. Only the leader uses it. */
 import type { ErrorBody } from '../base/errors.ts';
-import type { Changing, CommitPlan, Follow, NamedCommit } from '../model/follow.ts';
+import type { Changing, CommitPlan, Follow, NamedCommit } from '../model/follow/follow.ts';
 
 /** Each action has the follow as the leader saw it. A request takes effect only while that record is current. */
 export type FollowAction =

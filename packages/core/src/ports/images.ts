@@ -3,8 +3,8 @@
  * an `imageDone` input, after an `imagesObserved` input that shows the effect. Every action is idempotent.
  */
 
-import type { BackupTarget } from '../model/backup-target.ts';
-import type { ImageContent, ImageProgress, ImageRequest, ImageSource } from '../model/image.ts';
+import type { BackupTarget } from '../model/backup/backup-target.ts';
+import type { ImageContent, ImageProgress, ImageRequest, ImageSource } from '../model/image/image.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { DriverOutcome } from './driver.ts';
 import type { Mark } from './mark.ts';

@@ -1,7 +1,7 @@
 /** The driver's part in live migrations. `move` is always the Raft index at which the move began. */
 
-import type { LiveProgress } from '../model/live.ts';
-import type { AttachedVolume } from '../model/volume.ts';
+import type { LiveProgress } from '../model/move/live.ts';
+import type { AttachedVolume } from '../model/volume/volume.ts';
 import type { PartRef } from './snapshots.ts';
 
 /**

@@ -4,8 +4,8 @@
  * has at most one action in progress, and one `answer` and one `compare` beside it: `open` may wait for that
  * answer. A `close` may end a `format`. Observations arrive in the order in which they were made.
  */
-import type { MirrorEngine } from '../model/mirror.ts';
-import type { FileSystem } from '../model/volume.ts';
+import type { MirrorEngine } from '../model/mirror/mirror.ts';
+import type { FileSystem } from '../model/volume/volume.ts';
 
 /** The mirror of an action. */
 export interface MirrorRef {

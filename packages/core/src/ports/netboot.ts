@@ -1,7 +1,7 @@
 /** The work of a boot server. Actions are messages, and idempotent. At most one build runs at a time. */
 
-import type { BuiltImage } from '../model/boot-image.ts';
-import type { BuiltInstall, DiskLayout } from '../model/install.ts';
+import type { BuiltImage } from '../model/netboot/boot-image.ts';
+import type { BuiltInstall, DiskLayout } from '../model/netboot/install.ts';
 
 /** A build from the first of `configurations` that the flake has. `root` names the link that keeps its result. */
 export interface NetbootBuild {

@@ -2,11 +2,12 @@
  * The networks that n3x connects between hosts, as one host has them. The port keeps the host as it was told last, also
  * when somebody removes a link, and while the cluster has no quorum.
  */
-import type { BridgeVlans } from '../model/bridge.ts';
-import type { HostFacts } from '../model/host.ts';
-import type { OwnProfile, Shape } from '../model/link-profile.ts';
-import type { Carrier } from '../model/network.ts';
-import type { NetworkRule } from '../model/network-rule.ts';
+
+import type { HostFacts } from '../model/host/host.ts';
+import type { OwnProfile, Shape } from '../model/host/link-profile.ts';
+import type { BridgeVlans } from '../model/network/bridge.ts';
+import type { Carrier } from '../model/network/network.ts';
+import type { NetworkRule } from '../model/network/network-rule.ts';
 
 /** The interface of a guest on a network. */
 export interface GuestLink {

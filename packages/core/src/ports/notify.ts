@@ -1,5 +1,5 @@
 /** Sends notifications. Unlike other actions, a repeated one is not harmless: the receiver gets the message twice. */
-import type { ChannelSettings, Notice } from '../model/channel.ts';
+import type { ChannelSettings, Notice } from '../model/channel/channel.ts';
 
 /** Time in ms after which the driver gives an attempt up. */
 export const SEND_LIMIT_MS = 15_000;

@@ -1,5 +1,5 @@
 /** The cryptography and the files of secrets. No plain value, data key or private key passes through this port. */
-import type { Secret, Wrap } from '../model/secret.ts';
+import type { Secret, Wrap } from '../model/secret/secret.ts';
 
 /** A secret, and the readers that need a wrap of it. */
 export interface WrapOrder {

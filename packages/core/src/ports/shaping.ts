@@ -1,5 +1,5 @@
 /** Shapes the traffic between this host and the other hosts, in both directions. */
-import type { LinkFigures } from '../model/link-profile.ts';
+import type { LinkFigures } from '../model/host/link-profile.ts';
 
 /** The shortest `forMs`. */
 export const SHAPING_MIN_MS = 1_000;

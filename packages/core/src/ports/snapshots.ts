@@ -4,8 +4,8 @@
  * Snapshots outlive their volumes.
  */
 
-import type { Moment } from '../model/snapshot.ts';
-import type { HostVolume } from '../model/volume.ts';
+import type { Moment } from '../model/snapshot/snapshot.ts';
+import type { HostVolume } from '../model/volume/volume.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { Mark } from './mark.ts';
 import type { OpenMirror } from './mirrors.ts';

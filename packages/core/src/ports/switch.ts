@@ -1,6 +1,6 @@
 /** The driver's part in switching a running guest to the system of another runner. */
 
-import type { Probe } from '../model/health.ts';
+import type { Probe } from '../model/vm/health.ts';
 
 interface OfSwitch {
   readonly name: string;

@@ -6,8 +6,8 @@
  * rename: `keep` or `back`. A timer that needs neither n3xd nor the network decides `back` when the change is not kept
  * in time.
  */
-import type { RolloutCheck, RolloutSpec } from '../model/rollout.ts';
-import type { RolloutMode } from '../model/rollout-host.ts';
+import type { RolloutCheck, RolloutSpec } from '../model/rollout/rollout.ts';
+import type { RolloutMode } from '../model/rollout/rollout-host.ts';
 
 /** A change of a host's system. */
 export interface SystemChange {

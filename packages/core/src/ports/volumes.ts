@@ -3,8 +3,8 @@
  * its last writer. Actions are messages: `perform` returns immediately, and the outcome comes back to the loop as a
  * `volumeDone` input, after a `volumesObserved` input that shows the effect. Every action is idempotent.
  */
-import type { PoolFacts, PoolHealth, PoolSpace } from '../model/pool.ts';
-import type { HostVolume } from '../model/volume.ts';
+import type { PoolFacts, PoolHealth, PoolSpace } from '../model/volume/pool.ts';
+import type { HostVolume } from '../model/volume/volume.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { DriverOutcome } from './driver.ts';
 import type { Mark } from './mark.ts';

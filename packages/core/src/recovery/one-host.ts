@@ -6,12 +6,12 @@ import { ClusterState } from '../machine/state/state.ts';
 import type { Transaction } from '../machine/state/transaction.ts';
 import { freeMib } from '../machine/volume/room.ts';
 import { withVolumes } from '../machine/volume/volumes.ts';
-import type { Host } from '../model/host.ts';
-import { copyOn, imageNameFor } from '../model/image.ts';
-import { specImages } from '../model/image-uses.ts';
-import { poolEngine } from '../model/mirror.ts';
-import { poolNames } from '../model/pool.ts';
-import { type Vm, vmVolumes } from '../model/vm.ts';
+import type { Host } from '../model/host/host.ts';
+import { copyOn, imageNameFor } from '../model/image/image.ts';
+import { specImages } from '../model/image/image-uses.ts';
+import { poolEngine } from '../model/mirror/mirror.ts';
+import { type Vm, vmVolumes } from '../model/vm/vm.ts';
+import { poolNames } from '../model/volume/pool.ts';
 
 /** Rules that need no new build, and that `vm update` puts back. A VM that lacks memory or a device waits for a user. */
 const RULES: readonly Drop['rule'][] = ['require', 'feature', 'apart', 'at-most', 'max-loss', 'failover'];

@@ -3,7 +3,7 @@
  * knows most, what may be lost, and which hosts to ask. It contains no secrets.
  */
 import { z } from 'zod';
-import { hostRoleSchema, membershipSchema } from '../model/host.ts';
+import { hostRoleSchema, membershipSchema } from '../model/host/host.ts';
 import { nameSchema } from '../model/names.ts';
 import type { ConfState } from '../raft/types.ts';
 

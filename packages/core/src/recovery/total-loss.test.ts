@@ -12,7 +12,7 @@ import { ClusterState } from '../machine/state/state.ts';
 import { Transaction } from '../machine/state/transaction.ts';
 import { arbitraryStep } from '../machine/test-arbitrary.ts';
 import { arbitraryPlacesHistory } from '../machine/test-arbitrary-places.ts';
-import { vmVolumes } from '../model/vm.ts';
+import { vmVolumes } from '../model/vm/vm.ts';
 import { explainUnplaceable } from '../scheduler/feasible.ts';
 import { renew, type TotalLoss } from './renew.ts';
 

@@ -15,16 +15,16 @@ import type { ClusterState } from '../machine/state/state.ts';
 import type { Transaction } from '../machine/state/transaction.ts';
 import { removeVm } from '../machine/vm/vm.ts';
 import { unsettleVolumes, withVolumes } from '../machine/volume/volumes.ts';
-import { type BackupTarget, serverOf, type TargetSettings } from '../model/backup-target.ts';
-import type { Host } from '../model/host.ts';
-import { canTakeOver } from '../model/mirror.ts';
-import { withoutMove } from '../model/move.ts';
-import { isExcluded } from '../model/protection.ts';
-import type { Stored } from '../model/stored-backup.ts';
-import { type Vm, vmVolumes, withoutProcess } from '../model/vm.ts';
-import { TARGETS_MAX } from '../model/vm-backups.ts';
-import { leavesDataBehind } from '../model/vm-data.ts';
-import { type VmVolume, withoutPoolMove } from '../model/volume.ts';
+import { type BackupTarget, serverOf, type TargetSettings } from '../model/backup/backup-target.ts';
+import type { Stored } from '../model/backup/stored-backup.ts';
+import { TARGETS_MAX } from '../model/backup/vm-backups.ts';
+import type { Host } from '../model/host/host.ts';
+import { canTakeOver } from '../model/mirror/mirror.ts';
+import { withoutMove } from '../model/move/move.ts';
+import { type Vm, vmVolumes, withoutProcess } from '../model/vm/vm.ts';
+import { isExcluded } from '../model/volume/protection.ts';
+import { leavesDataBehind } from '../model/volume/vm-data.ts';
+import { type VmVolume, withoutPoolMove } from '../model/volume/volume.ts';
 
 /** Maximum number of objects that a note names. */
 const NAMED_MAX = 12;

@@ -8,10 +8,10 @@ import { liveObstacle } from '../machine/move/obstacles.ts';
 import { LiveCluster } from '../machine/move/test-live.ts';
 import { sampleFacts } from '../machine/sample.ts';
 import { vmWarnings } from '../machine/warning/warnings.ts';
-import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS, namesIn } from '../model/cpu-names.ts';
-import { processorFields } from '../model/cpu-text.ts';
-import { EMULATED, type Processor } from '../model/live.ts';
-import { type Vm, vmSpecSchema } from '../model/vm.ts';
+import { EMULATED, type Processor } from '../model/move/live.ts';
+import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS, namesIn } from '../model/placement/cpu-names.ts';
+import { processorFields } from '../model/placement/cpu-text.ts';
+import { type Vm, vmSpecSchema } from '../model/vm/vm.ts';
 import { relocate } from '../scheduler/relocation.ts';
 import { cpuValue } from './cpu.ts';
 

@@ -1,11 +1,11 @@
 /** The value of QEMU's `-cpu` (qemu-cpu-models(7)). */
 
-import { offersFlag, parseCpu } from '../model/cpu-choice.ts';
-import { isNameable, surplusOf } from '../model/cpu-features.ts';
-import { CPU_FEATURES, ENLIGHTENMENTS } from '../model/cpu-names.ts';
-import { BASIC_HYPER_V } from '../model/hyper-v.ts';
-import { type BootState, EMULATED, type Processor } from '../model/live.ts';
-import { bootOf, type VmSpec } from '../model/vm.ts';
+import { type BootState, EMULATED, type Processor } from '../model/move/live.ts';
+import { offersFlag, parseCpu } from '../model/placement/cpu-choice.ts';
+import { isNameable, surplusOf } from '../model/placement/cpu-features.ts';
+import { CPU_FEATURES, ENLIGHTENMENTS } from '../model/placement/cpu-names.ts';
+import { BASIC_HYPER_V } from '../model/vm/hyper-v.ts';
+import { bootOf, type VmSpec } from '../model/vm/vm.ts';
 
 function wholeProcessor({ processor }: BootState, { source }: VmSpec): string {
   if (processor === EMULATED) return 'max';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { mappingSchema } from '../model/device.ts';
+import { mappingSchema } from '../model/device/device.ts';
 import { deviceConfig, type PreparedDevices } from './device-config.ts';
 
 const GPU = { address: '0000:00:02.0', id: '8086:46d1' };

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { inlineOf } from '../guest/flake-writer.ts';
-import { vmSpecSchema } from '../model/vm.ts';
+import { vmSpecSchema } from '../model/vm/vm.ts';
 import { type IoSupport, ioArguments } from './io-arguments.ts';
 
 const TAP = 'tap,id=n3x1x0,ifname=n3x1x0,script=no,downscript=no';

@@ -3,10 +3,10 @@
  * own drives and backends (`-set` in qemu(1)). So they work for n3x's runners and for microvm.nix's, whatever their age.
  */
 import { BRIDGE_HELPER } from '../guest/interfaces.ts';
-import { FIRST_HARDWARE, hardwareOf } from '../model/hardware-revision.ts';
-import { machineIdOf } from '../model/machine-id.ts';
-import type { InlineSource, Vm } from '../model/vm.ts';
-import { type DiskSettings, FALLBACKS_MAX, type VmIo } from '../model/vm-io.ts';
+import { FIRST_HARDWARE, hardwareOf } from '../model/vm/hardware-revision.ts';
+import { machineIdOf } from '../model/vm/machine-id.ts';
+import type { InlineSource, Vm } from '../model/vm/vm.ts';
+import { type DiskSettings, FALLBACKS_MAX, type VmIo } from '../model/vm/vm-io.ts';
 import { GENERATION_DEVICE, IO_THREAD } from './qemu-arguments.ts';
 
 type StartedVm = Pick<Vm, 'uid' | 'spec' | 'allocation' | 'hardware'> & {

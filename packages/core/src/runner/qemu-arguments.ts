@@ -7,14 +7,14 @@ import { DEVICES_FILE, sharedMemory } from '../guest/devices.ts';
 import { BALLOON, PANIC_EVENTS, RARE_CARD_FEATURES } from '../guest/hardware.ts';
 import { backend, type Port } from '../guest/interfaces.ts';
 import { SECRETS_DISK } from '../guest/secrets.ts';
-import type { Boot } from '../model/boot.ts';
-import { CDROMS, EFI_VOLUME, isMachineVolume, VARIABLES_BYTES } from '../model/boot-limits.ts';
-import { usedDevices } from '../model/device-uses.ts';
-import { FIRST_HARDWARE, PANIC_HARDWARE } from '../model/hardware-revision.ts';
-import { diskSerial } from '../model/hot-plug.ts';
-import { machineIdOf } from '../model/machine-id.ts';
-import { chipsetOf, versionRank } from '../model/qemu.ts';
-import type { Allocation, InlineSource, VmSpec, Volume } from '../model/vm.ts';
+import { usedDevices } from '../model/device/device-uses.ts';
+import { chipsetOf, versionRank } from '../model/host/qemu.ts';
+import type { Boot } from '../model/vm/boot.ts';
+import { CDROMS, EFI_VOLUME, isMachineVolume, VARIABLES_BYTES } from '../model/vm/boot-limits.ts';
+import { FIRST_HARDWARE, PANIC_HARDWARE } from '../model/vm/hardware-revision.ts';
+import { machineIdOf } from '../model/vm/machine-id.ts';
+import type { Allocation, InlineSource, VmSpec, Volume } from '../model/vm/vm.ts';
+import { diskSerial } from '../model/volume/hot-plug.ts';
 
 /** A VM with all that the cluster has decided about its machine. */
 export interface Machine {

@@ -5,10 +5,10 @@
 import { assert } from '../base/assert.ts';
 import { devicesComment } from '../guest/devices.ts';
 import { interfaceFiles, openMacvtaps, portsOf } from '../guest/interfaces.ts';
-import { CDROMS, EFI_VOLUME, machineVolumes, TPM_VOLUME } from '../model/boot-limits.ts';
-import { usedDevices } from '../model/device-uses.ts';
-import { FIRST_HARDWARE } from '../model/hardware-revision.ts';
-import { START_ARGUMENTS } from '../model/live.ts';
+import { usedDevices } from '../model/device/device-uses.ts';
+import { START_ARGUMENTS } from '../model/move/live.ts';
+import { CDROMS, EFI_VOLUME, machineVolumes, TPM_VOLUME } from '../model/vm/boot-limits.ts';
+import { FIRST_HARDWARE } from '../model/vm/hardware-revision.ts';
 import {
   CONTROL_SOCKET,
   cdromNames,

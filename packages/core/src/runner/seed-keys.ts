@@ -2,7 +2,7 @@
  * The script that keeps the ssh keys of a guest in step with its spec. The seed runs it at every boot, and the guest agent
  * after a change. It records on the guest's disk which keys it gave, so it can tell them from the user's, in a copy too.
  */
-import { type Keyed, setsKeysAtBoot, type WantedKeys, wantedKeys } from '../model/guest-keys.ts';
+import { type Keyed, setsKeysAtBoot, type WantedKeys, wantedKeys } from '../model/vm/guest-keys.ts';
 
 /** Exit code of the script while cloud-init may still write the keys of its seed. */
 export const KEYS_TOO_EARLY = 75;

@@ -4,8 +4,8 @@
  */
 import { guestNetworks } from '../guest/network.ts';
 import { SECRETS_MARK } from '../guest/secrets.ts';
-import { machineIdOf } from '../model/machine-id.ts';
-import { localName } from '../model/vm-name.ts';
+import { machineIdOf } from '../model/vm/machine-id.ts';
+import { localName } from '../model/vm/vm-name.ts';
 import { FORGET_NAMES, newMachineId } from './guest-identity.ts';
 import { disksOf, type Machine, SECRETS_SERIAL } from './qemu-arguments.ts';
 import { keysHook } from './seed-keys.ts';

@@ -1,6 +1,6 @@
 /** The arguments that a runner gets at its start, after its own. Of two values for one option, QEMU takes the later. */
 
-import type { BootState } from '../model/live.ts';
+import type { BootState } from '../model/move/live.ts';
 
 /** A second control socket in the VM's state directory. A live migration keeps it, and the first one serves only one client. */
 export const MOVE_SOCKET = 'move.sock';

@@ -6,11 +6,11 @@ import { misfits } from '../machine/placement/fit.ts';
 import { describeMisfit } from '../machine/placement/fit-text.ts';
 import type { Loads } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import type { Host } from '../model/host.ts';
-import { type MoveCause, TOGETHER_MAX } from '../model/move.ts';
-import { hasPair } from '../model/placement.ts';
-import type { Vm } from '../model/vm.ts';
-import { projectOf } from '../model/vm-name.ts';
+import type { Host } from '../model/host/host.ts';
+import { type MoveCause, TOGETHER_MAX } from '../model/move/move.ts';
+import { hasPair } from '../model/placement/placement.ts';
+import type { Vm } from '../model/vm/vm.ts';
+import { projectOf } from '../model/vm/vm-name.ts';
 import { wayOut } from './feasible.ts';
 
 /** VMs of one host that can only leave it together. The VM in question comes first. */

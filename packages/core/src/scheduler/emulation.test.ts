@@ -4,9 +4,9 @@ import { newerFields } from '../machine/fields-since.ts';
 import { specObstacle } from '../machine/move/obstacles.ts';
 import { SampleCluster, sampleSpec } from '../machine/sample.ts';
 import { needsBuild } from '../machine/vm/spec-changes.ts';
-import { EMULATES } from '../model/emulation.ts';
-import type { HostFacts } from '../model/host.ts';
-import type { VmSpecInput } from '../model/vm.ts';
+import type { HostFacts } from '../model/host/host.ts';
+import { EMULATES } from '../model/placement/emulation.ts';
+import type { VmSpecInput } from '../model/vm/vm.ts';
 import { explainPlacement } from './explain.ts';
 import { pass } from './test-pass.ts';
 

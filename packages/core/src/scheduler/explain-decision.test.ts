@@ -1,7 +1,7 @@
 import t from 'tap';
 import { SampleCluster } from '../machine/sample.ts';
 import { decodeRecord, encodeRecord } from '../machine/state/record-codec.ts';
-import { ALL_KEPT_UP_TO, weighingSchema } from '../model/weighing.ts';
+import { ALL_KEPT_UP_TO, weighingSchema } from '../model/placement/weighing.ts';
 import { explainPlacement } from './explain.ts';
 import { explainDecision } from './explain-decision.ts';
 import { schedule } from './schedule.ts';

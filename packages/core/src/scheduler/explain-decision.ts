@@ -1,12 +1,12 @@
 /** Explains the last placement decision about a VM, from the record that was made of it. */
 import { findProject } from '../machine/project/find.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { strategyOf } from '../model/cluster.ts';
-import type { PlacementDecision } from '../model/decision.ts';
-import type { MoveCause } from '../model/move.ts';
-import { type Vm, vmPriority } from '../model/vm.ts';
-import { projectOf } from '../model/vm-name.ts';
-import type { Weighing } from '../model/weighing.ts';
+import { strategyOf } from '../model/cluster/cluster.ts';
+import type { MoveCause } from '../model/move/move.ts';
+import type { PlacementDecision } from '../model/placement/decision.ts';
+import type { Weighing } from '../model/placement/weighing.ts';
+import { type Vm, vmPriority } from '../model/vm/vm.ts';
+import { projectOf } from '../model/vm/vm-name.ts';
 import type { HostOpinion, PlacementExplanation } from './explain.ts';
 import { shownPoints } from './score.ts';
 

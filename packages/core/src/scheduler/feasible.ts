@@ -4,9 +4,9 @@ import { restoreAdvice } from '../machine/backup/record.ts';
 import { type Misfit, misfits } from '../machine/placement/fit.ts';
 import { explainMisfit, remedy } from '../machine/placement/fit-text.ts';
 import type { Loads } from '../machine/state/occupancy.ts';
-import type { Host } from '../model/host.ts';
+import type { Host } from '../model/host/host.ts';
 import { formatSizeMib } from '../model/quantity.ts';
-import { type Vm, vmResources, vmVolumes } from '../model/vm.ts';
+import { type Vm, vmResources, vmVolumes } from '../model/vm/vm.ts';
 
 /** Longest message in a status. */
 const MESSAGE_MAX = 1024;

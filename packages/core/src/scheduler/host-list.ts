@@ -1,5 +1,5 @@
 /** The hosts that one pass chooses from. */
-import type { Host } from '../model/host.ts';
+import type { Host } from '../model/host/host.ts';
 
 /** Hosts sorted by id. A pass refers to them by position, so that it can keep its data in flat arrays. */
 export class HostList {

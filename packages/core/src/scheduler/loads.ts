@@ -2,9 +2,9 @@
 import { LabelCounts } from '../machine/state/label-counts.ts';
 import { type Loads, Occupancy } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { hostZone } from '../model/host.ts';
-import type { LabelPair } from '../model/placement.ts';
-import type { Vm } from '../model/vm.ts';
+import { hostZone } from '../model/host/host.ts';
+import type { LabelPair } from '../model/placement/placement.ts';
+import type { Vm } from '../model/vm/vm.ts';
 
 /** Usage of all hosts during one pass. The cost of placing a VM does not depend on how many were placed before. */
 export class PassLoads implements Loads {

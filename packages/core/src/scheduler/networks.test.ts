@@ -3,8 +3,8 @@ import t from 'tap';
 import { hostNetworks } from '../host/networks/host-networks.ts';
 import { checkInvariants } from '../machine/invariants.ts';
 import { SampleCluster } from '../machine/sample.ts';
-import { networkSpecSchema } from '../model/network.ts';
-import type { Trunk } from '../model/trunk.ts';
+import { networkSpecSchema } from '../model/network/network.ts';
+import type { Trunk } from '../model/network/trunk.ts';
 import { schedule } from './schedule.ts';
 
 const TRUNK: Trunk = { name: 'eno1', state: 'up', mtu: 1500, vlans: [] };

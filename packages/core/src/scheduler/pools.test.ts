@@ -1,8 +1,8 @@
 /** Room in the pools of hosts, as placement counts it. */
 import t from 'tap';
 import { SampleCluster } from '../machine/sample.ts';
-import type { PoolSettings } from '../model/pool.ts';
-import type { VmSpecInput } from '../model/vm.ts';
+import type { VmSpecInput } from '../model/vm/vm.ts';
+import type { PoolSettings } from '../model/volume/pool.ts';
 import { explainPlacement } from './explain.ts';
 import { pass } from './test-pass.ts';
 

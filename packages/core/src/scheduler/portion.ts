@@ -1,7 +1,7 @@
 /** The pending VMs that one pass examines. Each kind of VM costs a search of all hosts, and a VM with data is its own kind. */
 import { inTurn } from '../base/in-turn.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { type Vm, vmPriority } from '../model/vm.ts';
+import { type Vm, vmPriority } from '../model/vm/vm.ts';
 import { kindOf } from './candidates.ts';
 import { searchesPerPass } from './effort.ts';
 import { UNPLACEABLE_REASONS } from './feasible.ts';

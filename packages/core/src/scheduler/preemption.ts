@@ -8,9 +8,9 @@ import { isLasting, misfits } from '../machine/placement/fit.ts';
 import { guaranteeAgainst } from '../machine/project/quota.ts';
 import { type Loads, withoutVms } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { type Host, hostZone } from '../model/host.ts';
-import { type Vm, vmPriority } from '../model/vm.ts';
-import { awaitsTakeOver, isDisposable } from '../model/vm-data.ts';
+import { type Host, hostZone } from '../model/host/host.ts';
+import { type Vm, vmPriority } from '../model/vm/vm.ts';
+import { awaitsTakeOver, isDisposable } from '../model/volume/vm-data.ts';
 
 /** VMs on one host to preempt. */
 export interface Preemption {

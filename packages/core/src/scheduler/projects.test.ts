@@ -1,7 +1,7 @@
 import t from 'tap';
 import { checkInvariants, checkStep } from '../machine/invariants.ts';
 import { SampleCluster } from '../machine/sample.ts';
-import type { VmSpecInput } from '../model/vm.ts';
+import type { VmSpecInput } from '../model/vm/vm.ts';
 import { explainPlacement } from './explain.ts';
 import { schedule } from './schedule.ts';
 

@@ -10,12 +10,12 @@ import { findProject } from '../machine/project/find.ts';
 import { setHold } from '../machine/set/spare.ts';
 import { type Loads, Occupancy, withoutVm } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { strategyOf } from '../model/cluster.ts';
-import { type Host, hostCapacity, hostZone } from '../model/host.ts';
-import type { LabelPair } from '../model/placement.ts';
-import type { Vm } from '../model/vm.ts';
-import { isDisposable } from '../model/vm-data.ts';
-import { projectOf } from '../model/vm-name.ts';
+import { strategyOf } from '../model/cluster/cluster.ts';
+import { type Host, hostCapacity, hostZone } from '../model/host/host.ts';
+import type { LabelPair } from '../model/placement/placement.ts';
+import type { Vm } from '../model/vm/vm.ts';
+import { projectOf } from '../model/vm/vm-name.ts';
+import { isDisposable } from '../model/volume/vm-data.ts';
 import { PassLoads } from './loads.ts';
 import { hostPoints, shownPoints, zonePoints } from './score.ts';
 

@@ -4,11 +4,11 @@ import type { Needs } from '../machine/placement/fit.ts';
 import { isReadyOn } from '../machine/standby/readiness.ts';
 import { inProject } from '../machine/state/label-scope.ts';
 import type { Loads, Occupancy } from '../machine/state/occupancy.ts';
-import { emulatedOn } from '../model/emulation.ts';
-import { type Host, hasKvm, hostCapacity, hostLabels, hostZone, type Resources } from '../model/host.ts';
-import { type CompanyWish, hasPair, type Strategy } from '../model/placement.ts';
-import { type Vm, vmResources } from '../model/vm.ts';
-import { PARTS_MAX } from '../model/weighing.ts';
+import { type Host, hasKvm, hostCapacity, hostLabels, hostZone, type Resources } from '../model/host/host.ts';
+import { emulatedOn } from '../model/placement/emulation.ts';
+import { type CompanyWish, hasPair, type Strategy } from '../model/placement/placement.ts';
+import { PARTS_MAX } from '../model/placement/weighing.ts';
+import { type Vm, vmResources } from '../model/vm/vm.ts';
 
 export interface ScorePart {
   /** The rule behind it: `most-available`, `prefer ssd=yes`, `spread app=web per zone`, `cost`. */

@@ -3,8 +3,8 @@
  */
 
 import type { ClusterState } from '../machine/state/state.ts';
-import { isLeaving } from '../model/move.ts';
-import type { Vm } from '../model/vm.ts';
+import { isLeaving } from '../model/move/move.ts';
+import type { Vm } from '../model/vm/vm.ts';
 import { scheduleThese } from './schedule.ts';
 
 /** Where one of several VMs runs or would run. */

@@ -10,13 +10,13 @@ import { needsStandby } from '../machine/standby/readiness.ts';
 import { vmSlot } from '../machine/state/indexes.ts';
 import type { Loads } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { type Host, hostZone } from '../model/host.ts';
-import { hasPair } from '../model/placement.ts';
-import { holdsRunner, problemWith, STANDBY_MAX, STANDBY_SINCE, STANDBY_WANTED } from '../model/standby.ts';
-import { type Vm, vmVolumes } from '../model/vm.ts';
-import { isHostBound } from '../model/vm-data.ts';
-import { projectOf } from '../model/vm-name.ts';
-import { wantedBuild } from '../model/wanted-build.ts';
+import { type Host, hostZone } from '../model/host/host.ts';
+import { hasPair } from '../model/placement/placement.ts';
+import { holdsRunner, problemWith, STANDBY_MAX, STANDBY_SINCE, STANDBY_WANTED } from '../model/standby/standby.ts';
+import { type Vm, vmVolumes } from '../model/vm/vm.ts';
+import { projectOf } from '../model/vm/vm-name.ts';
+import { wantedBuild } from '../model/vm/wanted-build.ts';
+import { isHostBound } from '../model/volume/vm-data.ts';
 import { hostPoints, zonePoints } from './score.ts';
 
 /** Whether a host would take the VM: `now`, once it has `room`, once it is `back` in service, or `never`. */

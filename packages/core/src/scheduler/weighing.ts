@@ -5,10 +5,10 @@
 import { type Misfit, misfitsOf, needsOf } from '../machine/placement/fit.ts';
 import { describeMisfit } from '../machine/placement/fit-text.ts';
 import type { Loads } from '../machine/state/occupancy.ts';
-import type { Host } from '../model/host.ts';
-import type { Strategy } from '../model/placement.ts';
-import type { Vm } from '../model/vm.ts';
-import { ALL_KEPT_UP_TO, NEXT_BEST, PARTS_MAX, RULE_TEXT_MAX, type Weighing } from '../model/weighing.ts';
+import type { Host } from '../model/host/host.ts';
+import type { Strategy } from '../model/placement/placement.ts';
+import { ALL_KEPT_UP_TO, NEXT_BEST, PARTS_MAX, RULE_TEXT_MAX, type Weighing } from '../model/placement/weighing.ts';
+import type { Vm } from '../model/vm/vm.ts';
 import { addPartPoints, differInKvm, partNames, partPoints } from './score.ts';
 
 /** Counts of excluded hosts, by the first rule that excluded each. */

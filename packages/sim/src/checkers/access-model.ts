@@ -3,7 +3,7 @@
  * state, and shares no code with the product.
  */
 import type { Command } from '@n3x/core/machine/command';
-import type { Grant, RoleName } from '@n3x/core/model/role';
+import type { Grant, RoleName } from '@n3x/core/model/user/role';
 
 /** The true sender of a request: the bearer of a key, the user of a further socket, or root on a server. */
 export type Sender = { readonly key: string } | { readonly user: string } | 'socket';

@@ -1,6 +1,6 @@
 import { SampleCluster } from '@n3x/core/machine/sample';
 import type { ObjectChange } from '@n3x/core/model/object';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { ADDRESS_HOLD, ADDRESS_ONCE, AddressRules } from './addresses.ts';
 

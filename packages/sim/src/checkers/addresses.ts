@@ -3,7 +3,7 @@
  * uses the code that it checks.
  */
 import type { ObjectChange } from '@n3x/core/model/object';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import { leaseFor } from '../world/simulated-lan.ts';

@@ -1,8 +1,8 @@
 /** S7 and S8 for what follows a schedule's backups: the second copy, the check of its targets, and test restores. */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
-import type { BackupJob } from '@n3x/core/model/backup-job';
-import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
+import type { BackupJob } from '@n3x/core/model/backup/backup-job';
+import type { BackupSchedule } from '@n3x/core/model/backup/backup-schedule';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { Violation } from '../world/observer.ts';
 import type { Kept, Repository } from '../world/repository.ts';

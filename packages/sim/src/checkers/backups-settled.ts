@@ -4,9 +4,9 @@ import { jobInTheWay } from '@n3x/core/machine/backup/turns';
 import { snapshotProblem } from '@n3x/core/machine/snapshot/request';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
-import type { Attempts, FollowUp } from '@n3x/core/model/backup-follow-ups';
-import { isActive } from '@n3x/core/model/backup-job';
-import type { BackupSchedule } from '@n3x/core/model/backup-schedule';
+import type { Attempts, FollowUp } from '@n3x/core/model/backup/backup-follow-ups';
+import { isActive } from '@n3x/core/model/backup/backup-job';
+import type { BackupSchedule } from '@n3x/core/model/backup/backup-schedule';
 import type { Kept, Repository } from '../world/repository.ts';
 
 /** What these rules look at. */

@@ -6,14 +6,14 @@
 import { failuresOf } from '@n3x/core/machine/backup/record';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type BackupJob, isActive } from '@n3x/core/model/backup-job';
-import type { Slices } from '@n3x/core/model/backup-target';
+import { type BackupJob, isActive } from '@n3x/core/model/backup/backup-job';
+import type { Slices } from '@n3x/core/model/backup/backup-target';
+import type { Stored } from '@n3x/core/model/backup/stored-backup';
+import { shortId } from '@n3x/core/model/backup/vm-backups';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { snapshotIndex } from '@n3x/core/model/snapshot';
-import type { Stored } from '@n3x/core/model/stored-backup';
-import type { Vm } from '@n3x/core/model/vm';
-import { shortId } from '@n3x/core/model/vm-backups';
-import type { VmVolume } from '@n3x/core/model/volume';
+import { snapshotIndex } from '@n3x/core/model/snapshot/snapshot';
+import type { Vm } from '@n3x/core/model/vm/vm';
+import type { VmVolume } from '@n3x/core/model/volume/volume';
 import type { BackupAction, BackupOutcome } from '@n3x/core/ports/backups';
 import {
   type ObservedHost,

@@ -10,7 +10,7 @@ import {
 } from '@n3x/core/machine/collection/members';
 import { differences, same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { vmVolumes } from '@n3x/core/model/vm';
+import { vmVolumes } from '@n3x/core/model/vm/vm';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { AppliedProposal } from './reference-machine.ts';

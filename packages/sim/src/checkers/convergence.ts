@@ -5,9 +5,9 @@
 import type { LoopStatus } from '@n3x/core/loop/host-loop';
 import { nextFormat } from '@n3x/core/machine/cluster/formats';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Host } from '@n3x/core/model/host';
-import { NO_ROOM } from '@n3x/core/model/reservation';
-import { isHalted, type Vm, vmVolumes } from '@n3x/core/model/vm';
+import type { Host } from '@n3x/core/model/host/host';
+import { NO_ROOM } from '@n3x/core/model/placement/reservation';
+import { isHalted, type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { standstillIn } from '../world/micro-vm.ts';
 import { rule } from '../world/rule.ts';
 import type { World } from '../world/world.ts';

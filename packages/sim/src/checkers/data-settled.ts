@@ -4,12 +4,12 @@
  */
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Host } from '@n3x/core/model/host';
-import { poolAbilities, poolFailure } from '@n3x/core/model/pool';
-import { DEFAULT_RETENTION } from '@n3x/core/model/protection';
-import { holds, isPending, type Snapshot } from '@n3x/core/model/snapshot';
-import { type Vm, vmVolumes } from '@n3x/core/model/vm';
-import { DEFAULT_POOL, lineOf, type StoredVolume, type VmVolume } from '@n3x/core/model/volume';
+import type { Host } from '@n3x/core/model/host/host';
+import { holds, isPending, type Snapshot } from '@n3x/core/model/snapshot/snapshot';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
+import { poolAbilities, poolFailure } from '@n3x/core/model/volume/pool';
+import { DEFAULT_RETENTION } from '@n3x/core/model/volume/protection';
+import { DEFAULT_POOL, lineOf, type StoredVolume, type VmVolume } from '@n3x/core/model/volume/volume';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import { otherHolders, replicasOf, wantsReplicas } from './replicas.ts';
 import { type DataWorld, volumesFor } from './snapshots.ts';

@@ -3,9 +3,9 @@
  * ends of processes, so a frozen one counts. It knows nothing of former claims.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { NamedMapping } from '@n3x/core/model/device';
-import { claimedDevices, usedDevices } from '@n3x/core/model/device-uses';
-import { moveTargetId } from '@n3x/core/model/move';
+import type { NamedMapping } from '@n3x/core/model/device/device';
+import { claimedDevices, usedDevices } from '@n3x/core/model/device/device-uses';
+import { moveTargetId } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';

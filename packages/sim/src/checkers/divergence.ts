@@ -1,7 +1,7 @@
 /** The comparison of states names the hosts whose state the simulator has changed, and no others. */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Cluster } from '@n3x/core/model/cluster';
+import type { Cluster } from '@n3x/core/model/cluster/cluster';
 import type { NodeId } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';

@@ -3,9 +3,9 @@
  * nothing else can hold the failover back then. Checked every virtual second.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type Host, hostCapacity } from '@n3x/core/model/host';
-import { type Vm, vmVolumes } from '@n3x/core/model/vm';
-import { isHostBound } from '@n3x/core/model/vm-data';
+import { type Host, hostCapacity } from '@n3x/core/model/host/host';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
+import { isHostBound } from '@n3x/core/model/volume/vm-data';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';

@@ -7,7 +7,7 @@ import type { Proposal } from '@n3x/core/machine/command';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
-import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { SNAPSHOT_USER } from '../workloads/snapshot-users.ts';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';

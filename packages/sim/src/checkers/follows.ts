@@ -4,9 +4,9 @@
  */
 import { same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Follow, Outcome } from '@n3x/core/model/follow';
+import type { Follow, Outcome } from '@n3x/core/model/follow/follow';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { isTaken, type RolloutHost } from '@n3x/core/model/rollout-host';
+import { isTaken, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
 import type { SystemChange } from '@n3x/core/ports/system';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
 import { type Commit, contains, type SimulatedBranch } from '../world/simulated-branch.ts';

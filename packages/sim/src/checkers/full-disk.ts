@@ -3,7 +3,7 @@
  * which frees space. Checked every virtual second.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';

@@ -1,7 +1,7 @@
 /** After the faults, exactly the keys of its spec open a running guest. Only one without an agent may lag, and its VM says so. */
 import { same } from '@n3x/core/machine/state/difference';
-import { KEYS_PENDING, keysOf } from '@n3x/core/model/guest-keys';
-import type { Vm } from '@n3x/core/model/vm';
+import { KEYS_PENDING, keysOf } from '@n3x/core/model/vm/guest-keys';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import type { MicroVm } from '../world/micro-vm.ts';
 import { hasAgent } from '../world/simulated-keys.ts';
 

@@ -4,10 +4,10 @@
  */
 import type { LoopStatus } from '@n3x/core/loop/host-loop';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { NetworkSpec } from '@n3x/core/model/network';
-import type { GuestSelector } from '@n3x/core/model/network-rule';
-import type { Vm } from '@n3x/core/model/vm';
-import { projectOf } from '@n3x/core/model/vm-name';
+import type { NetworkSpec } from '@n3x/core/model/network/network';
+import type { GuestSelector } from '@n3x/core/model/network/network-rule';
+import type { Vm } from '@n3x/core/model/vm/vm';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 

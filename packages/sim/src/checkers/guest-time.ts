@@ -2,7 +2,7 @@
  * Wall clocks never affect a guest. An unhealthy guest restarts after the time in its spec, on its host's monotonic
  * clock. Checked when the host orders the stop.
  */
-import { restartOf } from '@n3x/core/model/care';
+import { restartOf } from '@n3x/core/model/vm/care';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import type { NodeId } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';

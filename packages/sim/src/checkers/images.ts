@@ -5,10 +5,10 @@
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { volumeSpecs } from '@n3x/core/machine/volume/volumes';
-import { IMAGE_HOLDERS, type Image, imageNameFor } from '@n3x/core/model/image';
-import { specImages } from '@n3x/core/model/image-uses';
+import { IMAGE_HOLDERS, type Image, imageNameFor } from '@n3x/core/model/image/image';
+import { specImages } from '@n3x/core/model/image/image-uses';
 import type { ObjectChange } from '@n3x/core/model/object';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import type { Ports } from '@n3x/core/ports/ports';
 import type { VolumeAction } from '@n3x/core/ports/volumes';
 import { Violation } from '../world/observer.ts';

@@ -1,6 +1,6 @@
 /** A disk is wiped only once for each `accept` that names it for this very boot, and only an accepted key can join. */
 
-import type { Install } from '@n3x/core/model/install';
+import type { Install } from '@n3x/core/model/netboot/install';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';

@@ -1,5 +1,5 @@
 import type { CommandResult } from '@n3x/core/machine/command-result';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { History, type Recorded } from '../workloads/history.ts';
 import type { Operation } from '../workloads/operation.ts';

@@ -1,4 +1,4 @@
-import { type Lock, lockSchema } from '@n3x/core/model/lock';
+import { type Lock, lockSchema } from '@n3x/core/model/lock/lock';
 import type { ObjectChange } from '@n3x/core/model/object';
 import t from 'tap';
 import { FencedResource, LOCK_FENCING, LOCK_LIMIT, LOCK_TOKENS, LockRules } from './locks.ts';

@@ -4,7 +4,7 @@ import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { jobInTheWay } from '@n3x/core/machine/backup/turns';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { BackupJob } from '@n3x/core/model/backup-job';
+import type { BackupJob } from '@n3x/core/model/backup/backup-job';
 import type { BackupOutcome } from '@n3x/core/ports/backups';
 import { Violation } from '../world/observer.ts';
 import type { Kept } from '../world/repository.ts';

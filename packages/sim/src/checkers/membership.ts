@@ -3,7 +3,7 @@
  * and the new voters need a majority that is alive and reachable. A new voter must have caught up, and no living voter
  * may be replaced without a reason.
  */
-import type { ClusterSettings } from '@n3x/core/model/cluster';
+import type { ClusterSettings } from '@n3x/core/model/cluster/cluster';
 import type { StorageWrite } from '@n3x/core/ports/storage';
 import type { ConfChange, LogIndex, NodeId, Term } from '@n3x/core/raft/types';
 import { linkKey } from '../world/link.ts';

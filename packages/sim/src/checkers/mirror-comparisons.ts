@@ -2,7 +2,7 @@
 import { mirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
-import type { Mirror } from '@n3x/core/model/mirror';
+import type { Mirror } from '@n3x/core/model/mirror/mirror';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Difference } from '../world/mirrors/differences.ts';
 import type { DrbdModel } from '../world/mirrors/drbd-model.ts';

@@ -3,11 +3,11 @@ import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { volumeSpecs } from '@n3x/core/machine/volume/volumes';
-import { poolEngine } from '@n3x/core/model/mirror';
+import { poolEngine } from '@n3x/core/model/mirror/mirror';
 import type { ObjectChange } from '@n3x/core/model/object';
-import type { Snapshot } from '@n3x/core/model/snapshot';
-import { vmVolumes } from '@n3x/core/model/vm';
-import type { VmVolume } from '@n3x/core/model/volume';
+import type { Snapshot } from '@n3x/core/model/snapshot/snapshot';
+import { vmVolumes } from '@n3x/core/model/vm/vm';
+import type { VmVolume } from '@n3x/core/model/volume/volume';
 import type { MirrorContents } from '../world/mirrors/contents.ts';
 import {
   type ObservedHost,

@@ -3,7 +3,7 @@ import { type Mirrored, mirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { vmVolumes } from '@n3x/core/model/vm';
+import { vmVolumes } from '@n3x/core/model/vm/vm';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { MirrorObserver, SimulatedMirrors, Writer } from '../world/simulated-mirrors.ts';

@@ -4,9 +4,9 @@
  */
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { moveOf } from '@n3x/core/model/move';
+import { moveOf } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { buildGeneration, type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { buildGeneration, type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import type { DriverAction, DriverVm } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';

@@ -5,7 +5,7 @@
 import { TAKE_OVER_MS } from '@n3x/core/control/channels';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
-import type { Channel, Notice } from '@n3x/core/model/channel';
+import type { Channel, Notice } from '@n3x/core/model/channel/channel';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { NotifyAction } from '@n3x/core/ports/notify';
 import { Violation } from '../world/observer.ts';

@@ -7,7 +7,7 @@
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { VmCommand } from '@n3x/core/machine/vm/commands';
-import { QUOTA_RESOURCES, type QuotaChanges } from '@n3x/core/model/project';
+import { QUOTA_RESOURCES, type QuotaChanges } from '@n3x/core/model/project/project';
 import type { Recorded } from '../workloads/history.ts';
 import type { VmView } from '../workloads/operation.ts';
 

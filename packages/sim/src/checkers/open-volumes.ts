@@ -1,7 +1,7 @@
 /** S8 after a restore of the state. This compares the volumes that each guest was really started with against the record. */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
-import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import {
   type ObservedHost,

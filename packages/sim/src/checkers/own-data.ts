@@ -4,9 +4,9 @@
  */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isLeaving } from '@n3x/core/model/move';
+import { isLeaving } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { dataPathsIn, mountPointOf } from '../world/guest-places.ts';
 import {
   type ObservedHost,

@@ -3,10 +3,10 @@
 import type { Command } from '@n3x/core/machine/command';
 import { same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isArriving } from '@n3x/core/model/live';
+import { isArriving } from '@n3x/core/model/move/live';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { wantedSpec } from '@n3x/core/model/pending';
-import { isFenced, type Vm } from '@n3x/core/model/vm';
+import { wantedSpec } from '@n3x/core/model/pending/pending';
+import { isFenced, type Vm } from '@n3x/core/model/vm/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import type { MicroVm } from '../world/micro-vm.ts';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';

@@ -2,8 +2,8 @@
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { vmVolumes } from '@n3x/core/model/vm';
-import type { VmVolume } from '@n3x/core/model/volume';
+import { vmVolumes } from '@n3x/core/model/vm/vm';
+import type { VmVolume } from '@n3x/core/model/volume/volume';
 import { type ObservedHost, Violation, type VolumeEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';

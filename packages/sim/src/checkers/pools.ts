@@ -4,11 +4,11 @@
  */
 import type { Proposal } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Host } from '@n3x/core/model/host';
+import type { Host } from '@n3x/core/model/host/host';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { snapshotIndex } from '@n3x/core/model/snapshot';
-import { type Vm, vmVolumes } from '@n3x/core/model/vm';
-import { lineOf } from '@n3x/core/model/volume';
+import { snapshotIndex } from '@n3x/core/model/snapshot/snapshot';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
+import { lineOf } from '@n3x/core/model/volume/volume';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { DataWorld } from './snapshots.ts';

@@ -4,9 +4,9 @@
  */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Snapshot } from '@n3x/core/model/snapshot';
-import type { Vm } from '@n3x/core/model/vm';
-import { lineOf, type VmVolume } from '@n3x/core/model/volume';
+import type { Snapshot } from '@n3x/core/model/snapshot/snapshot';
+import type { Vm } from '@n3x/core/model/vm/vm';
+import { lineOf, type VmVolume } from '@n3x/core/model/volume/volume';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { AppliedProposal } from './reference-machine.ts';

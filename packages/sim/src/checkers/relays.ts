@@ -3,7 +3,7 @@
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { isTaken } from '@n3x/core/model/rollout-host';
+import { isTaken } from '@n3x/core/model/rollout/rollout-host';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';

@@ -8,9 +8,9 @@
 import type { Command, Proposal } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
-import { type Vm, vmVolumes } from '@n3x/core/model/vm';
-import { lineOf, madeAt } from '@n3x/core/model/volume';
+import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot/snapshot';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
+import { lineOf, madeAt } from '@n3x/core/model/volume/volume';
 import { type ObservedHost, Violation, type VolumeEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { FailoverRules, Usable } from './failovers.ts';

@@ -1,8 +1,8 @@
 /** S4 and L2 for VMs that release their vCPUs and memory while they are stopped. */
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { hostCapacity } from '@n3x/core/model/host';
+import { hostCapacity } from '@n3x/core/model/host/host';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { type Vm, vmResources } from '@n3x/core/model/vm';
+import { type Vm, vmResources } from '@n3x/core/model/vm/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';

@@ -1,4 +1,4 @@
-import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
+import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import t from 'tap';
 import type { ObservedHost } from '../world/observer.ts';

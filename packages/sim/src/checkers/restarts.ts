@@ -4,8 +4,8 @@
  * does not start on any host. Checked when processes begin and end, using the driver's orders.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { restartOf } from '@n3x/core/model/care';
-import { isHalted, type Vm, wishGeneration } from '@n3x/core/model/vm';
+import { restartOf } from '@n3x/core/model/vm/care';
+import { isHalted, type Vm, wishGeneration } from '@n3x/core/model/vm/vm';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 

@@ -1,7 +1,7 @@
 /** S8 for restores in place. This compares the end of each job with what the hosts have written, and with their guests. */
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { BackupJob, Replaces } from '@n3x/core/model/backup-job';
-import { type Vm, vmVolumes } from '@n3x/core/model/vm';
+import type { BackupJob, Replaces } from '@n3x/core/model/backup/backup-job';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 

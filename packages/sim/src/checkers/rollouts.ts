@@ -6,9 +6,9 @@
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { type Rollout, shareOf } from '@n3x/core/model/rollout';
-import { isTaken, type RolloutHost } from '@n3x/core/model/rollout-host';
-import { isFenced } from '@n3x/core/model/vm';
+import { type Rollout, shareOf } from '@n3x/core/model/rollout/rollout';
+import { isTaken, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
+import { isFenced } from '@n3x/core/model/vm/vm';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';

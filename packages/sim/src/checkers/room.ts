@@ -4,13 +4,13 @@
 
 import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { claimedDevices, mappingOn, usedDevices } from '@n3x/core/model/device-uses';
-import { offersSystem } from '@n3x/core/model/emulation';
-import { type Host, hostCapacity, hostLabels, hostZone } from '@n3x/core/model/host';
-import { hasPair } from '@n3x/core/model/placement';
-import { type Vm, vmPriority, vmResources, vmVolumes } from '@n3x/core/model/vm';
-import { isDisposable, isHostBound } from '@n3x/core/model/vm-data';
-import { projectOf } from '@n3x/core/model/vm-name';
+import { claimedDevices, mappingOn, usedDevices } from '@n3x/core/model/device/device-uses';
+import { type Host, hostCapacity, hostLabels, hostZone } from '@n3x/core/model/host/host';
+import { offersSystem } from '@n3x/core/model/placement/emulation';
+import { hasPair } from '@n3x/core/model/placement/placement';
+import { type Vm, vmPriority, vmResources, vmVolumes } from '@n3x/core/model/vm/vm';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
+import { isDisposable, isHostBound } from '@n3x/core/model/volume/vm-data';
 
 /** Whether a guarantee may protect `other` from being preempted by `vm`. This is not checked in more detail. */
 function isShielded(state: ClusterState, other: Vm, vm: Vm): boolean {

@@ -1,6 +1,6 @@
 /** L2 for hardware revisions: a guest meets other devices only because its spec names them. */
 
-import { hardwareOf, NEWEST_HARDWARE } from '@n3x/core/model/hardware-revision';
+import { hardwareOf, NEWEST_HARDWARE } from '@n3x/core/model/vm/hardware-revision';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';

@@ -1,7 +1,7 @@
 /** S8: a target with backups can bring their cluster back, or the cluster says that it cannot. */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
-import type { BackupJob } from '@n3x/core/model/backup-job';
+import type { BackupJob } from '@n3x/core/model/backup/backup-job';
 import { Violation } from '../world/observer.ts';
 import type { KeptState, Repository } from '../world/repository.ts';
 import { rule } from '../world/rule.ts';

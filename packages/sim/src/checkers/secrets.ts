@@ -1,10 +1,10 @@
 /** Who can read which secret, by the wraps in the log and by the keys and values on the machines. */
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Host } from '@n3x/core/model/host';
-import { moveTargetId } from '@n3x/core/model/move';
+import type { Host } from '@n3x/core/model/host/host';
+import { moveTargetId } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { RECOVERY, type Secret, type Wrap } from '@n3x/core/model/secret';
-import { isHalted } from '@n3x/core/model/vm';
+import { RECOVERY, type Secret, type Wrap } from '@n3x/core/model/secret/secret';
+import { isHalted } from '@n3x/core/model/vm/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';

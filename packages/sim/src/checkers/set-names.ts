@@ -1,7 +1,7 @@
 /** Clients that use the name of a set get no errors from planned work. */
 
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';

@@ -4,8 +4,8 @@
  * not `apply`.
  */
 import type { ObjectChange } from '@n3x/core/model/object';
-import type { Vm } from '@n3x/core/model/vm';
-import type { VmSet } from '@n3x/core/model/vm-set';
+import type { VmSet } from '@n3x/core/model/set/vm-set';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 

@@ -6,9 +6,9 @@
 import type { Proposal } from '@n3x/core/machine/command';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { restartOf } from '@n3x/core/model/care';
-import { AFTER_TIMEOUT_SECONDS, WAITS_FOR_VM } from '@n3x/core/model/start-order';
-import { isFenced, isHalted, type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { AFTER_TIMEOUT_SECONDS, WAITS_FOR_VM } from '@n3x/core/model/start-order/start-order';
+import { restartOf } from '@n3x/core/model/vm/care';
+import { isFenced, isHalted, type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import type { Fault } from '../faults/fault.ts';
 import { lastsMs, RECOVERY_MS } from '../faults/one-by-one.ts';
 import type { RunOptions } from '../run-types.ts';

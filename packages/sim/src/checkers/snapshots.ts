@@ -5,13 +5,13 @@
  */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Host } from '@n3x/core/model/host';
+import type { Host } from '@n3x/core/model/host/host';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { poolAbilities } from '@n3x/core/model/pool';
-import { DEFAULT_RETENTION } from '@n3x/core/model/protection';
-import { holds, type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot';
-import { vmVolumes } from '@n3x/core/model/vm';
-import { lineOf, type StoredVolume, type VmVolume } from '@n3x/core/model/volume';
+import { holds, type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot/snapshot';
+import { vmVolumes } from '@n3x/core/model/vm/vm';
+import { poolAbilities } from '@n3x/core/model/volume/pool';
+import { DEFAULT_RETENTION } from '@n3x/core/model/volume/protection';
+import { lineOf, type StoredVolume, type VmVolume } from '@n3x/core/model/volume/volume';
 import { type ObservedHost, type SnapshotEvent, Violation, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';

@@ -3,9 +3,9 @@
  * `apply`.
  */
 import { SOURCES_SINCE } from '@n3x/core/machine/cluster/sources';
-import type { Pin } from '@n3x/core/model/built';
 import type { ObjectChange } from '@n3x/core/model/object';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Pin } from '@n3x/core/model/vm/built';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import { FORGED } from './vouching.ts';

@@ -1,7 +1,7 @@
 /** V14: the start order of VMs, judged by what their guests really do. It does not use the rules of the core. */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { isHalted, type Vm } from '@n3x/core/model/vm';
+import { isHalted, type Vm } from '@n3x/core/model/vm/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';

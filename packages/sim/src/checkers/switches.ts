@@ -1,8 +1,8 @@
 /** Updates without a reboot. These rules compare the log with the systems that the guests really run. */
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { activeRunner, switchSeconds } from '@n3x/core/model/follow/switching';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { activeRunner, switchSeconds } from '@n3x/core/model/switching';
-import { buildGeneration, type Vm } from '@n3x/core/model/vm';
+import { buildGeneration, type Vm } from '@n3x/core/model/vm/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import type { MicroVm } from '../world/micro-vm.ts';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';

@@ -1,7 +1,7 @@
 /** Judges a follow that is left alone, by what the machines run at the end of each week. It needs a run without faults. */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { followProblems } from '@n3x/core/machine/warning/follows';
-import type { Follow } from '@n3x/core/model/follow';
+import type { Follow } from '@n3x/core/model/follow/follow';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { Violation } from '../world/observer.ts';
 import type { Commit, SimulatedBranch } from '../world/simulated-branch.ts';

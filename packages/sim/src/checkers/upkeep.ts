@@ -3,11 +3,11 @@
  * hold while they are paused, and leave the cluster a voter. The code follows the promises, not `apply`.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isLeaving, moveOf } from '@n3x/core/model/move';
+import { isLeaving, moveOf } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { type Rollout, shareOf } from '@n3x/core/model/rollout';
-import { isTaken, type RolloutHost } from '@n3x/core/model/rollout-host';
-import { isHalted, type Vm } from '@n3x/core/model/vm';
+import { type Rollout, shareOf } from '@n3x/core/model/rollout/rollout';
+import { isTaken, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
+import { isHalted, type Vm } from '@n3x/core/model/vm/vm';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import { whyNeedNotStay } from './room.ts';

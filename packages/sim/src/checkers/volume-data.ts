@@ -10,7 +10,7 @@
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { vmVolumes } from '@n3x/core/model/vm';
+import { vmVolumes } from '@n3x/core/model/vm/vm';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import {
   type ObservedHost,

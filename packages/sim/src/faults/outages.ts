@@ -4,7 +4,7 @@
  */
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isFenced, type Vm, vmVolumes } from '@n3x/core/model/vm';
+import { isFenced, type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import type { ObservedHost } from '../world/observer.ts';
 import type { Fault } from './fault.ts';
 

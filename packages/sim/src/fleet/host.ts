@@ -6,7 +6,7 @@ import type { LoopInput } from '@n3x/core/loop/input';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { StateCodec } from '@n3x/core/machine/state-codec';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import type { Ports } from '@n3x/core/ports/ports';
 import type { StorageWrite, StoredState } from '@n3x/core/ports/storage';
 import type { NodeId } from '@n3x/core/raft/types';

@@ -83,7 +83,7 @@ export const ACCESS_MUTATIONS: readonly Mutation[] = [
   bug('grant-in-every-project', 'a grant in one project counts in the others', WHERE, {
     find: 'one.project === undefined || one.project === project',
     replace: 'one.project === undefined || project !== undefined',
-    file: 'model/role',
+    file: 'model/user/role',
   }),
   bug('invitation-used-twice', 'a login does not use up its invitation', WHERE, { find: 'usedFor: id, ', replace: '' }),
   bug('second-login-told-yes', 'the second client with an invitation is taken for the first one', WHERE, {

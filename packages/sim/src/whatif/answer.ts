@@ -7,7 +7,7 @@ import { runnerAfterLoss } from '@n3x/core/forecast/standby';
 import { ASSUMED, vmCount } from '@n3x/core/forecast/views';
 import { coldNote } from '@n3x/core/machine/move/obstacles';
 import { volumesToCopy } from '@n3x/core/machine/volume/volumes';
-import { figuresOf, profileText } from '@n3x/core/model/link-profile';
+import { figuresOf, profileText } from '@n3x/core/model/host/link-profile';
 import { Violation } from '../world/observer.ts';
 import { Run, type RunFate, Unable } from './run.ts';
 import { type Ending, play, REBOOT_SECONDS, SHAPED_SECONDS, unfinishedRollouts } from './scenarios.ts';

@@ -1,7 +1,7 @@
 /** How long each VM takes to build and to boot, by its own events. */
 import type { Range } from '@n3x/core/api/whatif';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { vmPhaseSchema } from '@n3x/core/model/vm';
+import { vmPhaseSchema } from '@n3x/core/model/vm/vm';
 
 /** The times of one VM. A time is absent when the history does not have it. */
 export interface Pace {

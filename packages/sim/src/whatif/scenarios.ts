@@ -7,9 +7,9 @@ import { shouldRun } from '@n3x/core/forecast/forecast';
 import { rolloutCommand } from '@n3x/core/machine/rollout/request';
 import { nextTurn } from '@n3x/core/machine/rollout/turns';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { DRAIN_PARALLEL, isDraining } from '@n3x/core/model/drain';
-import { isFinished, type Rollout } from '@n3x/core/model/rollout';
-import { isTaken, isThrough, type RolloutHost } from '@n3x/core/model/rollout-host';
+import { DRAIN_PARALLEL, isDraining } from '@n3x/core/model/host/drain';
+import { isFinished, type Rollout } from '@n3x/core/model/rollout/rollout';
+import { isTaken, isThrough, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
 import type { Run } from './run.ts';
 
 /** How a run ended. */

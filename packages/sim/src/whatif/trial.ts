@@ -7,7 +7,7 @@ import { forecastHost } from '@n3x/core/forecast/forecast';
 import { snapshotOf } from '@n3x/core/forecast/sandbox';
 import type { RecordObject } from '@n3x/core/machine/state/record-codec';
 import { ClusterState } from '@n3x/core/machine/state/state';
-import type { VmSpec } from '@n3x/core/model/vm';
+import type { VmSpec } from '@n3x/core/model/vm/vm';
 import type { World } from '../world/world.ts';
 import { answer } from './answer.ts';
 import { GOES_ON } from './scenarios.ts';

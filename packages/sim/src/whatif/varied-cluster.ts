@@ -3,7 +3,7 @@ import { assert } from '@n3x/core/base/assert';
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
+import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { VmOnce } from '../checkers/vm-once.ts';
 import { STEADY } from '../profiles/profile.ts';
 import { SIMULATED_FACTS } from '../world/host-facts.ts';

@@ -2,9 +2,9 @@
 import { assert } from '@n3x/core/base/assert';
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type Grant, ROLE_NAMES } from '@n3x/core/model/role';
-import { type Key, keyIdOf } from '@n3x/core/model/user';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { type Grant, ROLE_NAMES } from '@n3x/core/model/user/role';
+import { type Key, keyIdOf } from '@n3x/core/model/user/user';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { Sender } from '../checkers/access-model.ts';
 import type { RoutedCommand } from './admission.ts';
 

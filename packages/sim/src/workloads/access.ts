@@ -1,7 +1,7 @@
 /** Users who get rights, use them and lose them. Each host decides by its own state, which may be stale. */
 import type { Random } from '@n3x/core/base/random';
 import { isOutdated } from '@n3x/core/machine/permit';
-import { SOCKET_PRINCIPAL } from '@n3x/core/model/actor';
+import { SOCKET_PRINCIPAL } from '@n3x/core/model/user/actor';
 import { type AccessRules, senderText } from '../checkers/access.ts';
 import type { Sender } from '../checkers/access-model.ts';
 import type { Trace } from '../trace/trace.ts';

@@ -6,7 +6,7 @@
 import type { Random } from '@n3x/core/base/random';
 import { driverVm } from '@n3x/core/host/vm/want';
 import type { Command } from '@n3x/core/machine/command';
-import { type Vm, type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
+import { type Vm, type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { CommandOutcome } from '@n3x/core/ports/client';
 import type { LeftAlone } from '../checkers/adoption.ts';
 import type { Trace } from '../trace/trace.ts';

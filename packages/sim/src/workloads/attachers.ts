@@ -6,8 +6,8 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type Vm, type VmSpec, vmSpecSchema, vmVolumes } from '@n3x/core/model/vm';
-import type { StoredVolume, VmVolume } from '@n3x/core/model/volume';
+import { type Vm, type VmSpec, vmSpecSchema, vmVolumes } from '@n3x/core/model/vm/vm';
+import type { StoredVolume, VmVolume } from '@n3x/core/model/volume/volume';
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';

@@ -4,10 +4,10 @@ import { isOwn, newestFirst } from '@n3x/core/machine/backup/stored';
 import type { Command } from '@n3x/core/machine/command';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isActive, type Manifest } from '@n3x/core/model/backup-job';
-import type { Retention } from '@n3x/core/model/retention';
-import type { Stored } from '@n3x/core/model/stored-backup';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { isActive, type Manifest } from '@n3x/core/model/backup/backup-job';
+import type { Stored } from '@n3x/core/model/backup/stored-backup';
+import type { Retention } from '@n3x/core/model/snapshot/retention';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { Repository } from '../world/repository.ts';
 import type { Pick } from './asker.ts';
 

@@ -1,7 +1,7 @@
 /** Users who change more than the thin link of one agent can carry. */
 
 import type { Random } from '@n3x/core/base/random';
-import { builtInFigures } from '@n3x/core/model/link-profile';
+import { builtInFigures } from '@n3x/core/model/host/link-profile';
 import { UNDISTURBED } from '../checkers/single-faults.ts';
 import { Violation } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';

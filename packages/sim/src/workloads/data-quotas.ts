@@ -2,7 +2,7 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
+import { DEFAULT_PROJECT } from '@n3x/core/model/vm/vm-name';
 import type { Pick } from './asker.ts';
 
 /** MiB that a new maximum leaves free. Volumes have 64 at first, and grow by 16. */

@@ -2,8 +2,8 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Mapping } from '@n3x/core/model/device';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import type { Mapping } from '@n3x/core/model/device/device';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { DeviceRules } from '../checkers/devices.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { Tampering } from '../world/tampering.ts';

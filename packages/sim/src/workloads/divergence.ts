@@ -6,7 +6,7 @@ import { isOutvoted, isServer } from '@n3x/core/machine/host/divergence';
 import { CLUSTER_KEY } from '@n3x/core/machine/state/record';
 import { encodeRecord, readRecord } from '@n3x/core/machine/state/record-codec';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Cluster } from '@n3x/core/model/cluster';
+import type { Cluster } from '@n3x/core/model/cluster/cluster';
 import { altered, DIVERGENCE_NAMED, isAltered, RESYNC_DURABLE } from '../checkers/divergence.ts';
 import type { Trace } from '../trace/trace.ts';
 import { Violation, type WorldObserver } from '../world/observer.ts';

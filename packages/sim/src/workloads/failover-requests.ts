@@ -5,8 +5,8 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type Vm, vmVolumes } from '@n3x/core/model/vm';
-import { lineOf } from '@n3x/core/model/volume';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
+import { lineOf } from '@n3x/core/model/volume/volume';
 import type { Pick } from './asker.ts';
 
 /** Maximum number of turns for which a user holds a request back. */

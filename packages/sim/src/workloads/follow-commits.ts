@@ -1,7 +1,7 @@
 /** The commits that users push, and the declarations that they evaluate to. */
 import { type Declaration, declarationSchema } from '@n3x/core/api/collection-routes';
 import type { Random } from '@n3x/core/base/random';
-import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
+import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { BAD_MODULE } from '../world/driver-parts.ts';
 import type { Commit, Content, DeclaredGuest, SimulatedBranch } from '../world/simulated-branch.ts';
 import { KERNELS, SOUND } from '../world/simulated-system.ts';

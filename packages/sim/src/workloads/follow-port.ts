@@ -11,7 +11,7 @@ import { planCollection } from '@n3x/core/collection/plan';
 import type { LoopInput } from '@n3x/core/loop/input';
 import { rolloutCommand } from '@n3x/core/machine/rollout/request';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type Changing, type Follow, nextStepOf } from '@n3x/core/model/follow';
+import { type Changing, type Follow, nextStepOf } from '@n3x/core/model/follow/follow';
 import type { FollowAction, FollowOutcome, FollowPort } from '@n3x/core/ports/follow';
 import type { SystemChange, SystemPort } from '@n3x/core/ports/system';
 import type { CommandDone } from '../world/host-clients.ts';

@@ -7,7 +7,7 @@ import type { Command } from '@n3x/core/machine/command';
 import { nextOf } from '@n3x/core/machine/follow/next';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type Follow, type FollowSettings, isChanging, lastFailure } from '@n3x/core/model/follow';
+import { type Follow, type FollowSettings, isChanging, lastFailure } from '@n3x/core/model/follow/follow';
 import { FollowRules, isInWindow, WINDOW } from '../checkers/follows.ts';
 import type { Trace } from '../trace/trace.ts';
 import { badnessOf } from '../world/driver-parts.ts';

@@ -2,8 +2,8 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { QemuFacts } from '@n3x/core/model/qemu';
-import { type Vm, vmSpecSchema } from '@n3x/core/model/vm';
+import type { QemuFacts } from '@n3x/core/model/host/qemu';
+import { type Vm, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { ImageRules } from '../checkers/images.ts';
 import type { Trace } from '../trace/trace.ts';
 import { IMAGE_MIB, SimulatedImages } from '../world/simulated-images.ts';

@@ -7,7 +7,7 @@ import { joinRefusal } from '@n3x/core/machine/host/host';
 import type { NetbootCommand } from '@n3x/core/machine/netboot/commands';
 import { SAMPLE_INSTALL, SAMPLE_LAYOUT } from '@n3x/core/machine/netboot/sample';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isInstalling } from '@n3x/core/model/install';
+import { isInstalling } from '@n3x/core/model/netboot/install';
 import type { NetbootOutcome, NetbootPort } from '@n3x/core/ports/netboot';
 import { ACCEPTED_KEYS, InstallRules } from '../checkers/installs.ts';
 import type { Trace } from '../trace/trace.ts';

@@ -6,7 +6,7 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
-import { holderLimitMs, LOCK_CLOCK_ERROR } from '@n3x/core/model/lock-timing';
+import { holderLimitMs, LOCK_CLOCK_ERROR } from '@n3x/core/model/lock/lock-timing';
 import { FencedResource, type LockRules } from '../checkers/locks.ts';
 import type { Trace } from '../trace/trace.ts';
 import { HostClock } from '../world/clock.ts';

@@ -8,7 +8,7 @@ import { inForce } from '@n3x/core/machine/in-force';
 import { checkInvariants } from '@n3x/core/machine/invariants';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import { Transaction } from '@n3x/core/machine/state/transaction';
-import { type Vm, vmSpecSchema, vmVolumes } from '@n3x/core/model/vm';
+import { type Vm, vmSpecSchema, vmVolumes } from '@n3x/core/model/vm/vm';
 import { renew } from '@n3x/core/recovery/renew';
 import { OpenVolumes } from '../checkers/open-volumes.ts';
 import { INVARIANTS } from '../checkers/reference-machine.ts';

@@ -2,9 +2,9 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type MirrorEngine, poolEngine } from '@n3x/core/model/mirror';
-import { vmSpecSchema, vmVolumes } from '@n3x/core/model/vm';
-import type { StoredVolume, VmVolume } from '@n3x/core/model/volume';
+import { type MirrorEngine, poolEngine } from '@n3x/core/model/mirror/mirror';
+import { vmSpecSchema, vmVolumes } from '@n3x/core/model/vm/vm';
+import type { StoredVolume, VmVolume } from '@n3x/core/model/volume/volume';
 import type { Pick } from './asker.ts';
 
 /** The VMs. The one that stays with its host runs without a lease. */

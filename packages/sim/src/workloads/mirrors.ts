@@ -6,7 +6,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import { mirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { vmVolumes } from '@n3x/core/model/vm';
+import { vmVolumes } from '@n3x/core/model/vm/vm';
 import { ComparisonRules } from '../checkers/mirror-comparisons.ts';
 import { MirrorRules } from '../checkers/mirrors.ts';
 import type { Trace } from '../trace/trace.ts';

@@ -7,8 +7,8 @@
 
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
-import { type NetworkChanges, networkSpecSchema } from '@n3x/core/model/network';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { type NetworkChanges, networkSpecSchema } from '@n3x/core/model/network/network';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { AddressRules } from '../checkers/addresses.ts';
 import { TRIED_PORTS } from '../checkers/guest-reach.ts';
 import type { Trace } from '../trace/trace.ts';

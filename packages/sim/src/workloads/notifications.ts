@@ -2,8 +2,8 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { vmSpecSchema } from '@n3x/core/model/vm';
-import { NAMED_MAX } from '@n3x/core/model/warning';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
+import { NAMED_MAX } from '@n3x/core/model/warning/warning';
 import { NotificationRules } from '../checkers/notifications.ts';
 import type { Trace } from '../trace/trace.ts';
 import { SILENT_CHANNEL, SimulatedReceivers } from '../world/simulated-receivers.ts';

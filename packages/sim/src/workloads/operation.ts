@@ -4,8 +4,8 @@ import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { ClusterSettings } from '@n3x/core/model/cluster';
-import type { MirrorEngine } from '@n3x/core/model/mirror';
+import type { ClusterSettings } from '@n3x/core/model/cluster/cluster';
+import type { MirrorEngine } from '@n3x/core/model/mirror/mirror';
 import type { AimedRates } from '../faults/aims.ts';
 
 /** A client's view of a VM. It has only the parts that users control, since the others change on their own. */

@@ -2,7 +2,7 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type Vm, type VmSpec, type VmSpecInput, vmSpecSchema, vmVolumes } from '@n3x/core/model/vm';
+import { type Vm, type VmSpec, type VmSpecInput, vmSpecSchema, vmVolumes } from '@n3x/core/model/vm/vm';
 import { BAD_MODULE } from '../world/driver-parts.ts';
 import { dataPathsIn, declaring, type PlaceName, SHARED_STORAGE } from '../world/guest-places.ts';
 import type { Pick } from './asker.ts';

@@ -4,7 +4,7 @@ import { driverVm } from '@n3x/core/host/vm/want';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { PLACES_SINCE } from '@n3x/core/machine/vm/data-places';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import { OwnDataRules } from '../checkers/own-data.ts';
 import type { Trace } from '../trace/trace.ts';
 import { badnessOf } from '../world/driver-parts.ts';

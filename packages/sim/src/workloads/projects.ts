@@ -1,7 +1,7 @@
 /** VMs in three projects near their quotas. Some turn out larger than requested. */
 import type { Random } from '@n3x/core/base/random';
-import type { QuotaChanges } from '@n3x/core/model/project';
-import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
+import type { QuotaChanges } from '@n3x/core/model/project/project';
+import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { Operation, OperationSource } from './operation.ts';
 
 /** `default` has VMs but no quotas. Some properties of VMs are hidden from their users only where there are quotas. */

@@ -4,8 +4,8 @@
  * one, so that it assigns the same ids. Then it is lost as well.
  */
 import type { Random } from '@n3x/core/base/random';
-import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
-import { madeAt } from '@n3x/core/model/volume';
+import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
+import { madeAt } from '@n3x/core/model/volume/volume';
 import type { Trace } from '../trace/trace.ts';
 import type { WorldObserver } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';

@@ -1,5 +1,5 @@
 /** What the ordinary clients of a workload ask for. */
-import { type VmSpec, type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
+import { type VmSpec, type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { Operation, OperationSource } from './operation.ts';
 
 const VMS = 6;

@@ -3,7 +3,7 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { ReservationRules } from '../checkers/reservations.ts';
 import type { Trace } from '../trace/trace.ts';
 import { GROWS_LABEL } from '../world/guest-life.ts';

@@ -2,7 +2,7 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isFinished } from '@n3x/core/model/rollout';
+import { isFinished } from '@n3x/core/model/rollout/rollout';
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';

@@ -5,7 +5,7 @@ import type { Command } from '@n3x/core/machine/command';
 import { missingReaders, servers } from '@n3x/core/machine/secret/readers';
 import { secretUses } from '@n3x/core/machine/secret/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { DAMAGED, SecretRules } from '../checkers/secrets.ts';
 import type { Trace } from '../trace/trace.ts';
 import { type ObservedHost, Observers, type WorldObserver } from '../world/observer.ts';

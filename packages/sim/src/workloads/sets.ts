@@ -5,9 +5,9 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { networkSpecSchema } from '@n3x/core/model/network';
-import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
-import { memberName, templateRevision, type VmSet } from '@n3x/core/model/vm-set';
+import { networkSpecSchema } from '@n3x/core/model/network/network';
+import { memberName, templateRevision, type VmSet } from '@n3x/core/model/set/vm-set';
+import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { Trace } from '../trace/trace.ts';
 import { BAD_MODULE } from '../world/driver-parts.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';

@@ -3,7 +3,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { NetworkCommand } from '@n3x/core/machine/network/commands';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { builtInFigures, SHAPES } from '@n3x/core/model/link-profile';
+import { builtInFigures, SHAPES } from '@n3x/core/model/host/link-profile';
 import type { ShapingAction, ShapingPort } from '@n3x/core/ports/shaping';
 import { ShapingRules } from '../checkers/shaping.ts';
 import type { Trace } from '../trace/trace.ts';

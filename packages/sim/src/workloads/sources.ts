@@ -1,7 +1,7 @@
 /** Users who create and update VMs and sets, while an administrator moves the cluster's sources on. */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
-import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
+import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { World } from '../world/world.ts';
 
 /** Mean time between two requests, and the time limit for one, in ms. */

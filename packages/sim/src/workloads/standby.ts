@@ -2,7 +2,7 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { StandbyRules } from '../checkers/standby.ts';
 import type { Trace } from '../trace/trace.ts';
 import { SimulatedStores } from '../world/simulated-stores.ts';

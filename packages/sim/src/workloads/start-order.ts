@@ -2,7 +2,7 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
+import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { StartOrderRules } from '../checkers/start-order.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { Tampering } from '../world/tampering.ts';

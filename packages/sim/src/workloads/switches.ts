@@ -3,7 +3,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { lastReady } from '@n3x/core/machine/vm/revisions';
-import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
+import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { specOf } from '@n3x/core/notes/vm-change';
 import { SwitchRules } from '../checkers/switches.ts';
 import type { Trace } from '../trace/trace.ts';

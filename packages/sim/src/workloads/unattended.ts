@@ -4,7 +4,7 @@
  */
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Follow } from '@n3x/core/model/follow';
+import type { Follow } from '@n3x/core/model/follow/follow';
 import { FollowRules, WINDOW } from '../checkers/follows.ts';
 import { isGood, UnattendedRules } from '../checkers/unattended.ts';
 import type { Trace } from '../trace/trace.ts';

@@ -2,8 +2,8 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isFinished, type Rollout } from '@n3x/core/model/rollout';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { isFinished, type Rollout } from '@n3x/core/model/rollout/rollout';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { planRebalance } from '@n3x/core/scheduler/rebalance';
 import type { Trace } from '../trace/trace.ts';
 import { KERNELS } from '../world/simulated-system.ts';

@@ -1,7 +1,7 @@
 /** The workloads by name. */
 
 import { assert } from '@n3x/core/base/assert';
-import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm';
+import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { mirrorBackupWorkload } from './mirror-copies.ts';
 import { mirrorWorkloads } from './mirror-workloads.ts';
 import type { Workload } from './operation.ts';

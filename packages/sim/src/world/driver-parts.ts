@@ -1,6 +1,6 @@
 /** What a simulated driver is made of, and what it tells. */
 
-import type { AttachedVolume } from '@n3x/core/model/volume';
+import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import type { DriverAction, DriverOutcome, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import type { LiveAction } from '@n3x/core/ports/live';
 import type { MicroVm } from './micro-vm.ts';

@@ -1,5 +1,5 @@
 /** The images and shares that simulated flakes and modules declare. A source lists them by name, and so does its runner's path. */
-import type { DataPlace } from '@n3x/core/model/data-place';
+import type { DataPlace } from '@n3x/core/model/volume/data-place';
 
 /** A folder that all hosts have. */
 export const SHARED_STORAGE = '/mnt/nas';

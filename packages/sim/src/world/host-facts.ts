@@ -1,9 +1,9 @@
 /** Facts and settings that simulated hosts report. */
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { FormatRange } from '@n3x/core/machine/format-range';
-import { type HostFacts, type HostSettings, NETWORKS, NIXOS } from '@n3x/core/model/host';
-import type { PoolAbilities } from '@n3x/core/model/pool';
-import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import { type HostFacts, type HostSettings, NETWORKS, NIXOS } from '@n3x/core/model/host/host';
+import type { PoolAbilities } from '@n3x/core/model/volume/pool';
+import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 
 /** Facts that every simulated host reports. */
 export const SIMULATED_FACTS: HostFacts = {

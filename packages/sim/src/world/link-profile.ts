@@ -1,9 +1,14 @@
 /** Draws the effects of a link profile on one message. */
 
 import type { Random } from '@n3x/core/base/random';
-import type { LatencyProfile, LinkFigures, LinkProfile } from '@n3x/core/model/link-profile';
+import type { LatencyProfile, LinkFigures, LinkProfile } from '@n3x/core/model/host/link-profile';
 
-export { type LatencyProfile, LINK_PROFILES, type LinkFigures, type LinkProfile } from '@n3x/core/model/link-profile';
+export {
+  type LatencyProfile,
+  LINK_PROFILES,
+  type LinkFigures,
+  type LinkProfile,
+} from '@n3x/core/model/host/link-profile';
 
 /** Resolution of a random delay. */
 const STEPS = 1_000_000;

@@ -1,7 +1,7 @@
 /** A microVM on the disk of a simulated host, and its observed form. */
 
-import type { BootState } from '@n3x/core/model/live';
-import type { AttachedVolume } from '@n3x/core/model/volume';
+import type { BootState } from '@n3x/core/model/move/live';
+import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import type { Cdroms, LastExit, ObservedKeys, ObservedVm, UsedVolume } from '@n3x/core/ports/driver';
 import type { Transfer } from '@n3x/core/ports/live';
 import type { ObservedSwitch } from '@n3x/core/ports/switch';

@@ -2,7 +2,7 @@
 
 import { N3xError } from '@n3x/core/base/errors';
 import type { HostLoop, LoopStatus } from '@n3x/core/loop/host-loop';
-import type { NamedMapping } from '@n3x/core/model/device';
+import type { NamedMapping } from '@n3x/core/model/device/device';
 import type { CommandOutcome } from '@n3x/core/ports/client';
 import type { DriverAction, DriverVm } from '@n3x/core/ports/driver';
 import type { Mark } from '@n3x/core/ports/mark';

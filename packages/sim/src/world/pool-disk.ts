@@ -2,7 +2,7 @@
  * The disk of a host's pools, with its volumes, copies and snapshots. An image has a counter in place of data. Things
  * that other members left stay next to this host's own, possibly under the same ids.
  */
-import type { Moment } from '@n3x/core/model/snapshot';
+import type { Moment } from '@n3x/core/model/snapshot/snapshot';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { VolumeOutcome } from '@n3x/core/ports/volumes';
 import { refusal } from './driver-failures.ts';

@@ -1,8 +1,8 @@
 /** The processors of simulated hosts, and what QEMU makes of its `-cpu` on them. */
 
-import { PLAIN_MODEL } from '@n3x/core/model/cpu-choice';
-import { CPU_FEATURES, CPU_MODELS } from '@n3x/core/model/cpu-names';
-import type { Processor } from '@n3x/core/model/live';
+import type { Processor } from '@n3x/core/model/move/live';
+import { PLAIN_MODEL } from '@n3x/core/model/placement/cpu-choice';
+import { CPU_FEATURES, CPU_MODELS } from '@n3x/core/model/placement/cpu-names';
 
 /** Two kinds have the same id, as after an update of the microcode. */
 function kindOf(hostId: number): { readonly id: string; readonly features: readonly string[] } {

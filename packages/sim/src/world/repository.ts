@@ -1,6 +1,6 @@
 /** A restic repository that all hosts reach. It has counters in place of data. */
-import type { Manifest } from '@n3x/core/model/backup-job';
-import type { SavedState, Stored } from '@n3x/core/model/stored-backup';
+import type { Manifest } from '@n3x/core/model/backup/backup-job';
+import type { SavedState, Stored } from '@n3x/core/model/backup/stored-backup';
 
 /** A snapshot of restic. */
 export interface Kept extends Stored {

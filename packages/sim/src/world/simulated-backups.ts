@@ -4,8 +4,8 @@
  */
 import type { Random } from '@n3x/core/base/random';
 import type { LoopInput } from '@n3x/core/loop/input';
-import type { Slices, StateResult } from '@n3x/core/model/backup-target';
-import type { Listing } from '@n3x/core/model/stored-backup';
+import type { Slices, StateResult } from '@n3x/core/model/backup/backup-target';
+import type { Listing } from '@n3x/core/model/backup/stored-backup';
 import type { BackupAction, BackupActionOf, BackupOutcome, BackupPort } from '@n3x/core/ports/backups';
 import type { ObservedHost } from './observer.ts';
 import { TORN } from './pool-disk.ts';

@@ -1,5 +1,5 @@
 import { SeededRandom } from '@n3x/core/base/random';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { DriverAction, DriverOutcome, ObservedVm } from '@n3x/core/ports/driver';
 import t from 'tap';
 import { PROFILES } from '../profiles/profile.ts';

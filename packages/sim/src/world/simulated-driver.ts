@@ -5,7 +5,7 @@
  */
 
 import type { Random } from '@n3x/core/base/random';
-import type { AttachedVolume } from '@n3x/core/model/volume';
+import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import {
   AGAIN_KEPT,
   type DriverAction,

@@ -3,7 +3,7 @@
  * when the daemon is stalled or dead, unless it has a fault itself. Only a power cut resets it, which ends all VMs anyway.
  */
 import type { Random } from '@n3x/core/base/random';
-import { RESET_SECONDS } from '@n3x/core/model/kernel-watchdog';
+import { RESET_SECONDS } from '@n3x/core/model/host/kernel-watchdog';
 import { type FenceOutcome, type FencePort, NO_DEADLINE_MS } from '@n3x/core/ports/fence';
 import type { HostClock } from './clock.ts';
 

@@ -5,7 +5,7 @@
 import type { Random } from '@n3x/core/base/random';
 import { imageFor } from '@n3x/core/host/images/reconcile';
 import type { LoopInput } from '@n3x/core/loop/input';
-import type { ImageContent } from '@n3x/core/model/image';
+import type { ImageContent } from '@n3x/core/model/image/image';
 import type { DriverOutcome } from '@n3x/core/ports/driver';
 import type { ImageAction, ImagePort } from '@n3x/core/ports/images';
 import type { Ports } from '@n3x/core/ports/ports';

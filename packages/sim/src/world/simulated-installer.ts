@@ -4,7 +4,7 @@ import type { Random } from '@n3x/core/base/random';
 import { Installer, type InstallerAction } from '@n3x/core/host/netboot/installer';
 import type { InstallerAnswer, InstallerReport } from '@n3x/core/host/netboot/messages';
 import { SAMPLE_INSTALL, SAMPLE_LAYOUT, sampleMachine } from '@n3x/core/machine/netboot/sample';
-import type { BareMachine } from '@n3x/core/model/hardware';
+import type { BareMachine } from '@n3x/core/model/host/hardware';
 
 /** What the machine needs of its run. */
 export interface InstallerWorld {

@@ -1,5 +1,5 @@
 /** The ssh keys inside a simulated image-based guest. */
-import { keysWithout, setsKeysAtBoot, type WantedKeys, wantedKeys } from '@n3x/core/model/guest-keys';
+import { keysWithout, setsKeysAtBoot, type WantedKeys, wantedKeys } from '@n3x/core/model/vm/guest-keys';
 import type { DriverOutcome, DriverVm } from '@n3x/core/ports/driver';
 import type { MicroVm } from './micro-vm.ts';
 

@@ -5,8 +5,8 @@
 
 import type { Random } from '@n3x/core/base/random';
 import type { LoopInput } from '@n3x/core/loop/input';
-import { type MirrorEngine, mirrorEngineSchema } from '@n3x/core/model/mirror';
-import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import { type MirrorEngine, mirrorEngineSchema } from '@n3x/core/model/mirror/mirror';
+import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import type { MirrorAction, MirrorPort, ObservedMirror } from '@n3x/core/ports/mirrors';
 import { refusal } from './driver-failures.ts';
 import type { MirrorDevices } from './driver-parts.ts';

@@ -4,9 +4,9 @@
  * that every wrong decision shows.
  */
 import { droppedVolumeProblem } from '@n3x/core/host/vm/data-places';
-import type { DataPlace } from '@n3x/core/model/data-place';
-import { hasOwnCode } from '@n3x/core/model/vm-data';
-import type { AttachedVolume } from '@n3x/core/model/volume';
+import type { DataPlace } from '@n3x/core/model/volume/data-place';
+import { hasOwnCode } from '@n3x/core/model/volume/vm-data';
+import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { dataPathsIn, declaredIn } from './guest-places.ts';
 import type { MicroVm } from './micro-vm.ts';

@@ -4,7 +4,7 @@
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Reader } from '@n3x/core/machine/secret/readers';
-import type { Secret, Wrap } from '@n3x/core/model/secret';
+import type { Secret, Wrap } from '@n3x/core/model/secret/secret';
 import {
   SECRET_LANES,
   type SecretAction,

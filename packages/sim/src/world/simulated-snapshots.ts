@@ -7,8 +7,8 @@
  */
 
 import type { Random } from '@n3x/core/base/random';
-import type { PoolAbilities } from '@n3x/core/model/pool';
-import type { Consistency } from '@n3x/core/model/snapshot';
+import type { Consistency } from '@n3x/core/model/snapshot/snapshot';
+import type { PoolAbilities } from '@n3x/core/model/volume/pool';
 import type { OpenMirror } from '@n3x/core/ports/mirrors';
 import type { ObservedSnapshot, PartRef, SnapshotAction, SnapshotPort } from '@n3x/core/ports/snapshots';
 import type { VolumeOutcome } from '@n3x/core/ports/volumes';

@@ -3,10 +3,10 @@
  * finds a new version. So two builds are equal only if the cluster has made them so.
  */
 import { SOURCES_SINCE } from '@n3x/core/machine/cluster/sources';
-import type { Pin } from '@n3x/core/model/built';
-import type { HostFacts } from '@n3x/core/model/host';
-import type { SourceRefs } from '@n3x/core/model/sources';
-import { type Need, needsOfSpec, pinFor } from '@n3x/core/model/vm-pins';
+import type { SourceRefs } from '@n3x/core/model/cluster/sources';
+import type { HostFacts } from '@n3x/core/model/host/host';
+import type { Pin } from '@n3x/core/model/vm/built';
+import { type Need, needsOfSpec, pinFor } from '@n3x/core/model/vm/vm-pins';
 import type { DriverPort, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import type { DriverListener, DriverTime } from './driver-parts.ts';
 import type { SimulatedDriver } from './simulated-driver.ts';

@@ -6,7 +6,7 @@
  * it is tried again.
  */
 import type { Random } from '@n3x/core/base/random';
-import type { RolloutMode } from '@n3x/core/model/rollout-host';
+import type { RolloutMode } from '@n3x/core/model/rollout/rollout-host';
 import type {
   BuiltSystem,
   Interruption,

@@ -10,7 +10,7 @@
 
 import { assert } from '@n3x/core/base/assert';
 import type { Random } from '@n3x/core/base/random';
-import { type AttachedVolume, DEFAULT_POOL } from '@n3x/core/model/volume';
+import { type AttachedVolume, DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import type { FilledVolume } from '@n3x/core/ports/backups';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type {

@@ -1,7 +1,7 @@
 /** The WebSocket to the console or screen of a VM. */
 import { CONSOLE_UPGRADE, operationPath, SCREEN_UPGRADE } from '@n3x/cli/sdk/operations/operations';
 import type { ErrorBody } from '@n3x/core/base/errors';
-import { UPLOAD_UPGRADE } from '@n3x/core/model/image-names';
+import { UPLOAD_UPGRADE } from '@n3x/core/model/image/image-names';
 import { session } from './session.ts';
 
 const PROTOCOLS = { openVmConsole: CONSOLE_UPGRADE, openVmScreen: SCREEN_UPGRADE, openImageUpload: UPLOAD_UPGRADE };

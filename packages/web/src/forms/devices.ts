@@ -1,6 +1,6 @@
 /** The form that gives hardware or a folder of a host a name. */
 import type { HardwareView, HostDevices } from '@n3x/core/api/device-routes';
-import { mappingText } from '@n3x/core/model/device-uses';
+import { mappingText } from '@n3x/core/model/device/device-uses';
 import { NAME, projectChoice } from './common-fields.ts';
 import { type Form, lineOf, step } from './form.ts';
 

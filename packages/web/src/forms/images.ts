@@ -3,9 +3,9 @@ import { nameOfFile, parseDigest, urlOf } from '@n3x/cli/sdk/requests/image-sour
 import { nameInProject } from '@n3x/cli/sdk/requests/project-name';
 import type { ImageView } from '@n3x/core/api/image-routes';
 import { N3xError } from '@n3x/core/base/errors';
-import type { ImageSource } from '@n3x/core/model/image';
-import { IMAGE_CATALOGUE } from '@n3x/core/model/image-catalogue';
-import { localImageName } from '@n3x/core/model/image-names';
+import type { ImageSource } from '@n3x/core/model/image/image';
+import { IMAGE_CATALOGUE } from '@n3x/core/model/image/image-catalogue';
+import { localImageName } from '@n3x/core/model/image/image-names';
 import { call } from '../api/client.ts';
 import { problemOf } from '../api/request.ts';
 import { sendFile } from '../api/upload.ts';

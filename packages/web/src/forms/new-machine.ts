@@ -1,6 +1,6 @@
 /** The form that accepts a discovered machine. */
 import type { Discovered } from '@n3x/core/api/netboot-routes';
-import { diskText } from '@n3x/core/model/hardware-text';
+import { diskText } from '@n3x/core/model/host/hardware-text';
 import { PATIENT } from '../api/client.ts';
 import { NAME } from './common-fields.ts';
 import { type Form, lineOf, type Option, step } from './form.ts';

@@ -1,6 +1,6 @@
 /** The forms of users and their roles. */
 import { parseChoice, USER_ROLES } from '@n3x/cli/sdk/requests/choices';
-import type { User } from '@n3x/core/model/user';
+import type { User } from '@n3x/core/model/user/user';
 import { call } from '../api/client.ts';
 import { may } from '../live/caller.ts';
 import { NAME, optionsOf, projectsFor } from './common-fields.ts';

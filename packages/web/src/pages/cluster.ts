@@ -3,7 +3,7 @@ import type { VmBrief } from '@n3x/core/api/brief';
 import type { Coverage } from '@n3x/core/api/forecast-routes';
 import type { ClusterStatus, HostView } from '@n3x/core/api/schemas';
 import { roughSizeMib } from '@n3x/core/model/quantity';
-import type { Warning } from '@n3x/core/model/warning';
+import type { Warning } from '@n3x/core/model/warning/warning';
 import { h } from 'preact';
 import { LOCAL } from '../api/client.ts';
 import { seesCluster } from '../live/caller.ts';

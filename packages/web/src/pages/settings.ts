@@ -1,9 +1,9 @@
 /** The settings of the cluster, and the user's own access. */
 
 import type { ClusterStatus } from '@n3x/core/api/schemas';
-import type { SourceRole } from '@n3x/core/model/built';
-import { leaseTimingOf } from '@n3x/core/model/lease-timing';
-import { otherSourcesText, pinText } from '@n3x/core/model/source-text';
+import { otherSourcesText, pinText } from '@n3x/core/model/cluster/source-text';
+import { leaseTimingOf } from '@n3x/core/model/host/lease-timing';
+import type { SourceRole } from '@n3x/core/model/vm/built';
 import { IS_HOSTED, problemOf } from '../api/request.ts';
 import { logOut, session } from '../api/session.ts';
 import { caller, seesCluster } from '../live/caller.ts';

@@ -1,8 +1,8 @@
 /** The volumes: where the data is. */
 import { mirrorState } from '@n3x/cli/sdk/texts/mirror-text';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
-import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { roughSizeMib } from '@n3x/core/model/quantity';
+import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import { h } from 'preact';
 import { LOCAL } from '../api/client.ts';
 import { useRead } from '../live/reading.ts';

@@ -4,7 +4,7 @@ import { hostWork } from '@n3x/cli/sdk/texts/work';
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { RolloutView } from '@n3x/core/api/rollout-routes';
 import type { HostView } from '@n3x/core/api/schemas';
-import type { VmPhase } from '@n3x/core/model/vm';
+import type { VmPhase } from '@n3x/core/model/vm/vm';
 import { seesCluster, type Target } from '../live/caller.ts';
 import { badge, link, type Tone, type View } from './elements.ts';
 

@@ -11,7 +11,7 @@ import { readPci, readUsb } from '@n3x/agent/drivers/host/hardware';
 import { Layout } from '@n3x/agent/drivers/microvm/layout';
 import type { MapRequest } from '@n3x/core/api/device-routes';
 import { DEVICES_FILE } from '@n3x/core/guest/devices';
-import type { NamedMapping } from '@n3x/core/model/device';
+import type { NamedMapping } from '@n3x/core/model/device/device';
 
 assert.match(readFileSync('/proc/cmdline', 'utf8'), /n3x\.device-trial/, 'this takes devices away from its machine');
 

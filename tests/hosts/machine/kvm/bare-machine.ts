@@ -1,9 +1,9 @@
 /** One machine with KVM and without n3xd. It is up in seconds, and runs scripts and runners. */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { NEWEST_HARDWARE } from '@n3x/core/model/hardware-revision';
-import { START_ARGUMENTS } from '@n3x/core/model/live';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { START_ARGUMENTS } from '@n3x/core/model/move/live';
+import { NEWEST_HARDWARE } from '@n3x/core/model/vm/hardware-revision';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { ioArguments } from '@n3x/core/runner/io-arguments';
 import type { Machine } from '@n3x/core/runner/qemu-arguments';
 import { PROGRAMS_FILE, programsText, writeRunner } from '@n3x/core/runner/runner-writer';

@@ -2,9 +2,9 @@
 import { askProcessor } from '@n3x/agent/drivers/host/processor';
 import { bootStateOn } from '@n3x/core/machine/move/boot-state';
 import { LiveCluster } from '@n3x/core/machine/move/test-live';
-import { CPU_FEATURES } from '@n3x/core/model/cpu-names';
-import { missingHyperV } from '@n3x/core/model/hyper-v';
-import { type Processor, START_ARGUMENTS } from '@n3x/core/model/live';
+import { type Processor, START_ARGUMENTS } from '@n3x/core/model/move/live';
+import { CPU_FEATURES } from '@n3x/core/model/placement/cpu-names';
+import { missingHyperV } from '@n3x/core/model/vm/hyper-v';
 import { cpuValue } from '@n3x/core/runner/cpu';
 import t, { type Test } from 'tap';
 import { BareMachine, machineOf, runnerOf, type Wanted } from './bare-machine.ts';

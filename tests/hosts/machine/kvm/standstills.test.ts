@@ -1,6 +1,6 @@
 /** KVM and a thin pool really stop a guest, and the code of n3xd finds that. */
 import { join } from 'node:path';
-import { START_ARGUMENTS } from '@n3x/core/model/live';
+import { START_ARGUMENTS } from '@n3x/core/model/move/live';
 import { build } from 'esbuild';
 import t from 'tap';
 import { until } from '../../../e2e/until.ts';

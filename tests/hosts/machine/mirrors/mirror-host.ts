@@ -4,7 +4,7 @@ import { mirrorHold } from '@n3x/core/host/mirrors/start-hold';
 import { MirrorWorker } from '@n3x/core/host/mirrors/worker';
 import type { Command } from '@n3x/core/machine/command';
 import { SAMPLE_START_MS, type SampleCluster } from '@n3x/core/machine/sample';
-import { streamOf } from '@n3x/core/model/move';
+import { streamOf } from '@n3x/core/model/move/move';
 import type { MirrorPort } from '@n3x/core/ports/mirrors';
 import { applyNext, VM } from './mirror-log.ts';
 

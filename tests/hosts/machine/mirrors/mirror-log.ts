@@ -11,9 +11,9 @@ import { LARGE, RUNNER } from '@n3x/core/machine/move/test-live';
 import { SAMPLE_START_MS, SampleCluster, sampleFacts, sampleSettings } from '@n3x/core/machine/sample';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { checkVolumes } from '@n3x/core/machine/volume/invariants';
-import type { MirrorEngine } from '@n3x/core/model/mirror';
-import { type Vm, vmVolumes } from '@n3x/core/model/vm';
-import type { VmVolume } from '@n3x/core/model/volume';
+import type { MirrorEngine } from '@n3x/core/model/mirror/mirror';
+import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
+import type { VmVolume } from '@n3x/core/model/volume/volume';
 import { schedule } from '@n3x/core/scheduler/schedule';
 
 /** Name of the only VM, and of the mirrored pool. */

@@ -6,7 +6,7 @@ import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import { isOutdated } from '@n3x/core/machine/permit';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Cluster } from '@n3x/core/model/cluster';
+import type { Cluster } from '@n3x/core/model/cluster/cluster';
 import { callerOf } from '../../access/authenticator.ts';
 import type { Caller } from '../../access/caller.ts';
 import { abortWhenClosed, abortWhenGone, requestIdOf, timeoutOf } from '../../http/request-options.ts';

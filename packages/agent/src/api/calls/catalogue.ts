@@ -1,6 +1,6 @@
 /** Checks names against this build's catalogue of images. */
 import { N3xError } from '@n3x/core/base/errors';
-import { catalogueProblem } from '@n3x/core/model/image-catalogue';
+import { catalogueProblem } from '@n3x/core/model/image/image-catalogue';
 
 /** Throws `N3X_INVALID` for an entry that the catalogue lacks. The state machine cannot: catalogues differ between builds. */
 export function checkCatalogue(ref: string | undefined): void {

@@ -6,7 +6,7 @@ import { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange, Subject } from '@n3x/core/model/object';
 import { nameOf } from '@n3x/core/model/object';
 import { SUBJECT_KINDS } from '@n3x/core/model/object-kinds';
-import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
+import { DEFAULT_PROJECT } from '@n3x/core/model/vm/vm-name';
 import type { Caller } from '../../access/caller.ts';
 import type { ApiBackend } from './backend.ts';
 

@@ -4,8 +4,8 @@
  */
 import { SEEN_FROZEN } from '@n3x/core/host/vm/lease-lost';
 import { ClusterState } from '@n3x/core/machine/state/state';
-import type { Host } from '@n3x/core/model/host';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Host } from '@n3x/core/model/host/host';
+import type { Vm } from '@n3x/core/model/vm/vm';
 
 /** The view of the answering host. */
 export interface Sight {

@@ -4,12 +4,12 @@ import { nearest } from '@n3x/core/base/near-miss';
 import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { NamedKind } from '@n3x/core/machine/state/tables';
-import type { Host } from '@n3x/core/model/host';
+import type { Host } from '@n3x/core/model/host/host';
 import { nameOf } from '@n3x/core/model/object';
 import { SUBJECT_KINDS, type SubjectKind, type Subjects } from '@n3x/core/model/object-kinds';
-import type { Project } from '@n3x/core/model/project';
-import type { Vm } from '@n3x/core/model/vm';
-import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
+import type { Project } from '@n3x/core/model/project/project';
+import type { Vm } from '@n3x/core/model/vm/vm';
+import { DEFAULT_PROJECT } from '@n3x/core/model/vm/vm-name';
 import type { AccessHost } from '../../access/access-host.ts';
 import type { Caller } from '../../access/caller.ts';
 

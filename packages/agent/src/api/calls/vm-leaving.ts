@@ -1,5 +1,5 @@
 /** Notices when a VM leaves its host, so that streams from there can end. */
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import type { ApiBackend } from './backend.ts';
 
 /** How long, in ms, a host may take to end a stream of a VM that has left it, before another host cuts the stream. */

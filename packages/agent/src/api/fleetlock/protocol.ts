@@ -3,7 +3,7 @@
  * CoreOS speaks it, among others.
  */
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
-import { lockHolderSchema } from '@n3x/core/model/lock';
+import { lockHolderSchema } from '@n3x/core/model/lock/lock';
 import { z } from 'zod';
 
 /** Largest body of a request, in bytes. */

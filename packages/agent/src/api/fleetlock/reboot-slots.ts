@@ -3,8 +3,8 @@
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
 import type { Command } from '@n3x/core/machine/command';
-import type { Host } from '@n3x/core/model/host';
-import type { Lock } from '@n3x/core/model/lock';
+import type { Host } from '@n3x/core/model/host/host';
+import type { Lock } from '@n3x/core/model/lock/lock';
 import type { FleetlockConfig } from '../../config/config.ts';
 import { newRequestId } from '../../http/request-options.ts';
 import type { ApiBackend } from '../calls/backend.ts';

@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import { N3xError } from '@n3x/core/base/errors';
 import { sampleRolloutSpec, sampleSystem } from '@n3x/core/machine/sample-rollout';
-import { NIXOS } from '@n3x/core/model/host';
+import { NIXOS } from '@n3x/core/model/host/host';
 import t from 'tap';
 import { type Teardown, TestCluster, TestHost } from '../test-cluster.ts';
 import { REQUEST_BYTES_MAX } from './protocol.ts';

@@ -3,7 +3,7 @@ import { lineOfProject } from '@n3x/core/access/project-audit';
 import { type AuditProof, auditPageSchema, auditProofSchema } from '@n3x/core/api/audit-routes';
 import { ROUTES, type RouteQuery, type RouteResult } from '@n3x/core/api/routes';
 import { describeError, N3xError } from '@n3x/core/base/errors';
-import type { Host } from '@n3x/core/model/host';
+import type { Host } from '@n3x/core/model/host/host';
 import type { Reading, Sight } from '../../audit/search.ts';
 import { Slots } from '../../base/slots.ts';
 import { withDeadline } from '../../base/waiting.ts';

@@ -4,8 +4,8 @@ import type { AuditFilter } from '@n3x/core/api/audit-routes';
 import type { RouteQuery, RouteResult } from '@n3x/core/api/routes';
 import { describeError } from '@n3x/core/base/errors';
 import { isConfined } from '@n3x/core/machine/user/guarded';
-import type { AuditLine } from '@n3x/core/model/audit';
-import type { Host } from '@n3x/core/model/host';
+import type { Host } from '@n3x/core/model/host/host';
+import type { AuditLine } from '@n3x/core/model/user/audit';
 import { byTime } from '../../audit/search.ts';
 import { type AuditCall, catchUp, pageOf } from './audit-hosts.ts';
 

@@ -3,10 +3,10 @@ import { snapshotNeed, vmVolumeNeed, volumeNeed } from '@n3x/core/access/data-ne
 import { type BackupFiles, backupFilesSchema } from '@n3x/core/api/backup-content-routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
-import type { Host } from '@n3x/core/model/host';
-import { holds } from '@n3x/core/model/snapshot';
-import { shortId } from '@n3x/core/model/vm-backups';
-import { projectOf } from '@n3x/core/model/vm-name';
+import { shortId } from '@n3x/core/model/backup/vm-backups';
+import type { Host } from '@n3x/core/model/host/host';
+import { holds } from '@n3x/core/model/snapshot/snapshot';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { withDeadline } from '../../base/waiting.ts';
 import { backupDisks, snapshotDisks } from '../../single-files/disks.ts';
 import type { Source } from '../../single-files/reader.ts';

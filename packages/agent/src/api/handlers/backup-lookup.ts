@@ -10,9 +10,9 @@ import {
   underLastNames,
 } from '@n3x/core/machine/backup/stored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { BackupTarget } from '@n3x/core/model/backup-target';
-import type { Listing, Stored } from '@n3x/core/model/stored-backup';
-import { DEFAULT_PROJECT, projectOf, qualifiedName } from '@n3x/core/model/vm-name';
+import type { BackupTarget } from '@n3x/core/model/backup/backup-target';
+import type { Listing, Stored } from '@n3x/core/model/backup/stored-backup';
+import { DEFAULT_PROJECT, projectOf, qualifiedName } from '@n3x/core/model/vm/vm-name';
 import { listStored } from '../../backups/catalog.ts';
 import type { Restic } from '../../backups/restic.ts';
 import type { Call } from '../calls/call.ts';

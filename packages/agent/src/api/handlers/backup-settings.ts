@@ -3,10 +3,10 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
-import { withFiles } from '@n3x/core/model/backup-target';
+import { withFiles } from '@n3x/core/model/backup/backup-target';
 import { noteFields, noteLists } from '@n3x/core/model/note';
 import { timeZoneProblem } from '@n3x/core/model/time-zones';
-import { projectOf } from '@n3x/core/model/vm-name';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { targetSecretsNotes } from '@n3x/core/notes/backups';
 import { notesOn } from '@n3x/core/notes/notes';
 import { secretsKeyOf } from '../../backups/cluster-state.ts';

@@ -1,7 +1,7 @@
 import type { PlanView } from '@n3x/core/api/collection-routes';
 import { assert } from '@n3x/core/base/assert';
 import { checkInvariants } from '@n3x/core/machine/invariants';
-import { vxlanOf } from '@n3x/core/model/network';
+import { vxlanOf } from '@n3x/core/model/network/network';
 import t, { type Test } from 'tap';
 import { guarded, PLAIN } from '../../access/test-access.ts';
 import { USED_IMAGE } from '../test-cluster.ts';

@@ -13,10 +13,10 @@ import { declarables, findDeclarable, referenceText } from '@n3x/core/machine/co
 import { inForce } from '@n3x/core/machine/in-force';
 import { same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isFirstKind } from '@n3x/core/model/collection';
+import { isFirstKind } from '@n3x/core/model/collection/collection';
 import type { Note } from '@n3x/core/model/note';
 import type { SubjectKind } from '@n3x/core/model/object-kinds';
-import { USER_NETWORKING } from '@n3x/core/model/role';
+import { USER_NETWORKING } from '@n3x/core/model/user/role';
 import { checkRepositoryPlace } from '../../backups/repository-place.ts';
 import { slicedQueue } from '../../base/sliced-queue.ts';
 import type { Call } from '../calls/call.ts';

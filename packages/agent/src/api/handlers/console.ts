@@ -2,7 +2,7 @@
 import { addAbortSignal, type Readable } from 'node:stream';
 import { CONSOLE_INPUT_HEADER, CONSOLE_OTHERS_HEADER } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
-import { requireScreen } from '@n3x/core/model/screen';
+import { requireScreen } from '@n3x/core/model/vm/screen';
 import type { GuestUpgrade } from './upgrade.ts';
 
 /** Maximum number of names in the header. */

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { damagedKeys } from '@n3x/core/model/damaged-keys';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { damagedKeys } from '@n3x/core/model/user/damaged-keys';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { childEnvironment, exec } from '../../base/exec.ts';
 import { scratch } from '../../base/test-scratch.ts';

@@ -2,9 +2,9 @@
 import { deviceViewSchema } from '@n3x/core/api/device-routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { whyUnusable } from '@n3x/core/machine/device/uses';
-import { usedDevices } from '@n3x/core/model/device-uses';
-import type { Host } from '@n3x/core/model/host';
-import type { VmSpec } from '@n3x/core/model/vm';
+import { usedDevices } from '@n3x/core/model/device/device-uses';
+import type { Host } from '@n3x/core/model/host/host';
+import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { withDeadline } from '../../base/waiting.ts';
 import type { Call } from '../calls/call.ts';
 import { documentOf, firstAnswer } from '../calls/forward.ts';

@@ -4,7 +4,7 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Device, Mapping } from '@n3x/core/model/device';
+import type { Device, Mapping } from '@n3x/core/model/device/device';
 import type { Caller } from '../../access/caller.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { deviceView } from '../../views/device-view.ts';

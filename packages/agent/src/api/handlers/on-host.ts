@@ -1,6 +1,6 @@
 /** Requests that only the named host can answer. Any other host passes them on, once. */
 import { N3xError } from '@n3x/core/base/errors';
-import type { Host } from '@n3x/core/model/host';
+import type { Host } from '@n3x/core/model/host/host';
 import type { z } from 'zod';
 import { FORWARDED_HEADER } from '../../access/entrance.ts';
 import { withDeadline } from '../../base/waiting.ts';

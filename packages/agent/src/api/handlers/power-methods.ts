@@ -1,6 +1,6 @@
 /** The power methods of hosts. The code that uses them loads at its first request. */
 import type { RouteResult } from '@n3x/core/api/routes';
-import { projectOf } from '@n3x/core/model/vm-name';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import type { Call } from '../calls/call.ts';
 
 /** `PUT /v1/hosts/:name/power-method` */

@@ -2,8 +2,8 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { cutObstacle, isHeard, orderForBmc, type PowerOrder } from '@n3x/core/machine/host/power-switch';
-import type { Host } from '@n3x/core/model/host';
-import type { Bmc, PowerMethod } from '@n3x/core/model/power-method';
+import type { Host } from '@n3x/core/model/host/host';
+import type { Bmc, PowerMethod } from '@n3x/core/model/host/power-method';
 import { IPMI_RUN_MS, Ipmi } from '../../drivers/power/ipmi.ts';
 import { wake } from '../../drivers/power/wake-on-lan.ts';
 import type { Call } from '../calls/call.ts';

@@ -6,7 +6,7 @@ import type { Command } from '@n3x/core/machine/command';
 import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { noteFields } from '@n3x/core/model/note';
-import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
+import { DEFAULT_PROJECT } from '@n3x/core/model/vm/vm-name';
 import { notesOn } from '@n3x/core/notes/notes';
 import { projectView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';

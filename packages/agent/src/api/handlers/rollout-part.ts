@@ -1,7 +1,7 @@
 /** Notices how far a host is in its rollout, so that a log that is followed can end. */
 import { hostOf } from '@n3x/core/machine/rollout/guard';
-import type { Rollout } from '@n3x/core/model/rollout';
-import { isThrough } from '@n3x/core/model/rollout-host';
+import type { Rollout } from '@n3x/core/model/rollout/rollout';
+import { isThrough } from '@n3x/core/model/rollout/rollout-host';
 import type { ApiBackend } from '../calls/backend.ts';
 
 /** Time in ms for the last lines to arrive. */

@@ -14,9 +14,9 @@ import {
 import { secretUses } from '@n3x/core/machine/secret/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Note, noteFields, noteLists } from '@n3x/core/model/note';
-import type { Secret } from '@n3x/core/model/secret';
-import { sizeProblem } from '@n3x/core/model/secret-limits';
-import { projectOf } from '@n3x/core/model/vm-name';
+import type { Secret } from '@n3x/core/model/secret/secret';
+import { sizeProblem } from '@n3x/core/model/secret/secret-limits';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { changedKeyNotes, withdrawnFileNotes } from '@n3x/core/notes/target-secrets';
 import { newKey, parseKeys, seal, wrap } from '../../secrets/cipher.ts';
 import type { Keyring } from '../../secrets/keyring.ts';

@@ -1,7 +1,7 @@
 /** Checks an `allowed_signers` file (ssh-keygen(1)). ssh-keygen would skip a wrong line, and every commit would be refused. */
 import { N3xError } from '@n3x/core/base/errors';
-import { isWhole } from '@n3x/core/model/damaged-keys';
-import { parseSshKey } from '@n3x/core/model/ssh-key';
+import { isWhole } from '@n3x/core/model/user/damaged-keys';
+import { parseSshKey } from '@n3x/core/model/user/ssh-key';
 
 const OPTION = '(?:cert-authority|(?:namespaces|valid-after|valid-before)="[^"]*")';
 /** One field of names, perhaps one of options, and the rest. */

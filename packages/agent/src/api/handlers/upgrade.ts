@@ -9,7 +9,7 @@ import type { Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { callerOf, knownCaller } from '../../access/authenticator.ts';
 import { FORWARDED_HEADER } from '../../access/entrance.ts';

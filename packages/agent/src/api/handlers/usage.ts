@@ -2,9 +2,9 @@
 import { ROUTES, type RouteResult } from '@n3x/core/api/routes';
 import type { Usage, VmUsage } from '@n3x/core/api/usage-routes';
 import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
-import type { Host } from '@n3x/core/model/host';
-import { type Vm, vmResources } from '@n3x/core/model/vm';
-import { projectOf } from '@n3x/core/model/vm-name';
+import type { Host } from '@n3x/core/model/host/host';
+import { type Vm, vmResources } from '@n3x/core/model/vm/vm';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import type { z } from 'zod';
 import { withDeadline } from '../../base/waiting.ts';
 import { guestText } from '../../drivers/guest-agent/commands.ts';

@@ -1,8 +1,8 @@
 /** Users and their grants. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { UserCommand } from '@n3x/core/machine/user/commands';
-import { covers, type Grant, grantText } from '@n3x/core/model/role';
-import type { User } from '@n3x/core/model/user';
+import { covers, type Grant, grantText } from '@n3x/core/model/user/role';
+import type { User } from '@n3x/core/model/user/user';
 import type { Caller } from '../../access/caller.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';

@@ -6,7 +6,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { digestOf } from '@n3x/core/machine/command-digest';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { noteFields } from '@n3x/core/model/note';
-import { projectOf } from '@n3x/core/model/vm-name';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { notesOn } from '@n3x/core/notes/notes';
 import { repeatedOf } from '@n3x/core/notes/once';
 import { specNotes } from '@n3x/core/notes/spec';

@@ -4,7 +4,7 @@ import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import { FORWARDED_HEADER } from '../../access/entrance.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import type { ApiBackend } from '../calls/backend.ts';

@@ -7,7 +7,7 @@ import { findProject } from '@n3x/core/machine/project/find';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { noteFields } from '@n3x/core/model/note';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import { leftDataNotes } from '@n3x/core/notes/data-places';
 import { newVmNotes, whyNeverLive } from '@n3x/core/notes/new-vm';
 import { repeatedOf } from '@n3x/core/notes/once';

@@ -1,7 +1,7 @@
 /** The remote API of one host. While it is off, it has no timer and loads no further code. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { HostFacts } from '@n3x/core/model/host';
+import type { HostFacts } from '@n3x/core/model/host/host';
 import type { AgentConfig } from '../../config/config.ts';
 import { ownNames, type Situation } from '../../http/own-names.ts';
 import type { Listeners, RemoteHost } from './listeners.ts';

@@ -5,8 +5,8 @@
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { DEVICES_FILE } from '@n3x/core/guest/devices';
-import { type Mapping, mappingSchema, type NamedMapping } from '@n3x/core/model/device';
-import { mappingText } from '@n3x/core/model/device-uses';
+import { type Mapping, mappingSchema, type NamedMapping } from '@n3x/core/model/device/device';
+import { mappingText } from '@n3x/core/model/device/device-uses';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { deviceConfig, isIntelGraphics, type PreparedDevices } from '@n3x/core/runner/device-config';
 import { z } from 'zod';

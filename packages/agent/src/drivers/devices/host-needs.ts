@@ -1,6 +1,6 @@
 /** Finds out whether a host needs a piece of hardware itself, for a disk or for a link. In doubt it does. */
 import { join } from 'node:path';
-import { isWithin } from '@n3x/core/model/device-uses';
+import { isWithin } from '@n3x/core/model/device/device-uses';
 import { constants, open } from '../../base/disk.ts';
 import { type Exec, toolEnvironment } from '../../base/exec.ts';
 import { hasCode, namesIn } from '../../base/files.ts';

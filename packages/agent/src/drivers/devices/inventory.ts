@@ -2,8 +2,8 @@
 import type { HostDevices, MapRequest } from '@n3x/core/api/device-routes';
 import { describeError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { FUNCTIONS_MAX, folderSchema, type Mapping, type NamedMapping } from '@n3x/core/model/device';
-import { isWithin, mappingOn, mappingText } from '@n3x/core/model/device-uses';
+import { FUNCTIONS_MAX, folderSchema, type Mapping, type NamedMapping } from '@n3x/core/model/device/device';
+import { isWithin, mappingOn, mappingText } from '@n3x/core/model/device/device-uses';
 import { open, stat } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { unlessMissing } from '../../base/files.ts';

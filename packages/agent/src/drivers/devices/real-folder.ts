@@ -2,7 +2,7 @@
  * Looks at folders whose file server may be dead. A poll that has timed out keeps its thread, so repeated polls would use
  * up the limit of their root, and hold up its other folders and pools.
  */
-import { isWithin } from '@n3x/core/model/device-uses';
+import { isWithin } from '@n3x/core/model/device/device-uses';
 import { realpath, stat } from '../../base/disk.ts';
 import { unlessMissing } from '../../base/files.ts';
 import { Slots } from '../../base/slots.ts';

@@ -1,7 +1,7 @@
 /** The devices of VMs, as the microVM driver sees them. A host that lends none never loads the code for it. */
-import type { NamedMapping } from '@n3x/core/model/device';
-import { chipsetOf } from '@n3x/core/model/qemu';
-import { bootOf } from '@n3x/core/model/vm';
+import type { NamedMapping } from '@n3x/core/model/device/device';
+import { chipsetOf } from '@n3x/core/model/host/qemu';
+import { bootOf } from '@n3x/core/model/vm/vm';
 import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import { type Exec, exec } from '../../base/exec.ts';
 import { namesIn } from '../../base/files.ts';

@@ -1,7 +1,7 @@
 /** The second line behind the fencing watchdog: `resetter.pl` with the kernel's software watchdog, softdog. */
 import { constants } from 'node:fs';
 import { basename } from 'node:path';
-import { RESET_SECONDS } from '@n3x/core/model/kernel-watchdog';
+import { RESET_SECONDS } from '@n3x/core/model/host/kernel-watchdog';
 import { NO_DEADLINE_MS } from '@n3x/core/ports/fence';
 import { bootMs } from '../../base/boot-clock.ts';
 import { open, readdir } from '../../base/disk.ts';

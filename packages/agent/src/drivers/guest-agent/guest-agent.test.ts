@@ -3,7 +3,7 @@
 import { deepStrictEqual } from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ROUTES } from '@n3x/core/api/routes';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { keysHook, keysScript } from '@n3x/core/runner/seed-keys';
 import t from 'tap';
 import { FREEZE_LIMIT_MS, whileFrozen } from '../guests/guest-freeze.ts';

@@ -2,7 +2,7 @@
 import type { GuestReport } from '@n3x/core/api/guest-routes';
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { describeError } from '@n3x/core/base/errors';
-import type { Keyed } from '@n3x/core/model/guest-keys';
+import type { Keyed } from '@n3x/core/model/vm/guest-keys';
 import type { DriverAction, ObservedKeys, ObservedVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { isUnderWay } from '@n3x/core/ports/live';

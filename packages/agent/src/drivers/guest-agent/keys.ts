@@ -3,8 +3,8 @@
 import { createHash } from 'node:crypto';
 import { GUEST_LIST_MAX, type GuestReport } from '@n3x/core/api/guest-routes';
 import { KEYS_PREFIX } from '@n3x/core/guest/login';
-import { keysWithout, type WantedKeys } from '@n3x/core/model/guest-keys';
-import { keysText, SSH_KEY } from '@n3x/core/model/ssh-key';
+import { keysText, SSH_KEY } from '@n3x/core/model/user/ssh-key';
+import { keysWithout, type WantedKeys } from '@n3x/core/model/vm/guest-keys';
 import { KEYS_TOO_EARLY, keysScript } from '@n3x/core/runner/seed-keys';
 import { type GuestAgent, unlessRefused } from './client.ts';
 import { guestText, ITEMS_MAX } from './commands.ts';

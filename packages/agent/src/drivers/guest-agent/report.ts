@@ -1,8 +1,8 @@
 /** Asks a guest about itself, for people to read. */
 import { isIP } from 'node:net';
 import { GUEST_LIST_MAX, type GuestReport } from '@n3x/core/api/guest-routes';
-import { type Keyed, wantedKeys } from '@n3x/core/model/guest-keys';
-import { bootOf } from '@n3x/core/model/vm';
+import { type Keyed, wantedKeys } from '@n3x/core/model/vm/guest-keys';
+import { bootOf } from '@n3x/core/model/vm/vm';
 import { z } from 'zod';
 import { controlSocket } from '../qmp/process-arguments.ts';
 import { Qmp } from '../qmp/qmp.ts';

@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { suggestedProfile } from '@n3x/core/model/hardware-text';
+import { suggestedProfile } from '@n3x/core/model/host/hardware-text';
 import t, { type Test } from 'tap';
 import { scratch } from '../../base/test-scratch.ts';
 import { readBoard } from './board.ts';

@@ -1,7 +1,7 @@
 /** Reads the model, the firmware and the network cards of a machine. `root` has `sys` and `proc`. */
 
 import { join } from 'node:path';
-import { HARDWARE_PARTS_MAX, type HostHardware, hostHardwareSchema } from '@n3x/core/model/hardware';
+import { HARDWARE_PARTS_MAX, type HostHardware, hostHardwareSchema } from '@n3x/core/model/host/hardware';
 import { readFile } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';
 import { exists, namesIn } from '../../base/files.ts';

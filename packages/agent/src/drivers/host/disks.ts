@@ -1,6 +1,6 @@
 /** Reads the disks of a machine with lsblk(8). It changes nothing. */
 
-import type { BareDisk } from '@n3x/core/model/hardware';
+import type { BareDisk } from '@n3x/core/model/host/hardware';
 import { z } from 'zod';
 import { type Exec, toolEnvironment } from '../../base/exec.ts';
 import { withDeadline } from '../../base/waiting.ts';

@@ -1,4 +1,4 @@
-import { EMULATES } from '@n3x/core/model/emulation';
+import { EMULATES } from '@n3x/core/model/placement/emulation';
 import t from 'tap';
 import { emulationFeatures } from './emulation.ts';
 

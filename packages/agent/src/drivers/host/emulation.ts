@@ -1,7 +1,7 @@
 /** Finds out whether this host can build the guests that it would emulate. */
 
-import { EMULATED_SYSTEM, EMULATES } from '@n3x/core/model/emulation';
 import type { NixSystem } from '@n3x/core/model/names';
+import { EMULATED_SYSTEM, EMULATES } from '@n3x/core/model/placement/emulation';
 import { childEnvironment, type Exec, exec } from '../../base/exec.ts';
 import { type NixOptions, nixConfig } from '../../nix/nix-calls.ts';
 

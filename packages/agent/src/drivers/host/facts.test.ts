@@ -1,4 +1,4 @@
-import { hostFactsSchema, NIXOS } from '@n3x/core/model/host';
+import { hostFactsSchema, NIXOS } from '@n3x/core/model/host/host';
 import t from 'tap';
 import { collectFacts } from './facts.ts';
 

@@ -2,9 +2,9 @@
 
 import { availableParallelism, release, totalmem } from 'node:os';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { type HostFacts, NETWORKS, NIXOS } from '@n3x/core/model/host';
+import { type HostFacts, NETWORKS, NIXOS } from '@n3x/core/model/host/host';
 import type { NixSystem } from '@n3x/core/model/names';
-import type { PoolFacts } from '@n3x/core/model/pool';
+import type { PoolFacts } from '@n3x/core/model/volume/pool';
 import { hasCapabilities } from '../../base/capabilities.ts';
 import { type Exec, exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';

@@ -1,6 +1,6 @@
 /** Reads the PCI and USB hardware of a host from sysfs (the kernel's sysfs-bus-pci and sysfs-bus-usb). It changes nothing. */
 import { basename, join } from 'node:path';
-import { serialSchema } from '@n3x/core/model/device';
+import { serialSchema } from '@n3x/core/model/device/device';
 import { readFile, readlink, realpath } from '../../base/disk.ts';
 import { namesIn, unlessMissing } from '../../base/files.ts';
 

@@ -1,6 +1,6 @@
 import { sampleFacts } from '@n3x/core/machine/sample';
-import { cpuProblem } from '@n3x/core/model/cpu-choice';
-import { hostFactsSchema } from '@n3x/core/model/host';
+import { hostFactsSchema } from '@n3x/core/model/host/host';
+import { cpuProblem } from '@n3x/core/model/placement/cpu-choice';
 import t, { type Test } from 'tap';
 import { type Exec, exec, type RunResult } from '../../base/exec.ts';
 import { eventually } from '../vm/test-host.ts';

@@ -5,7 +5,7 @@
 
 import { type BackoffLimits, backoffDelay } from '@n3x/core/base/backoff';
 import { describeError } from '@n3x/core/base/errors';
-import type { HostFacts } from '@n3x/core/model/host';
+import type { HostFacts } from '@n3x/core/model/host/host';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { access, constants, stat } from '../../base/disk.ts';
 import { type Exec, exec } from '../../base/exec.ts';

@@ -1,8 +1,8 @@
 /** What the processor of this host can give a guest (qemu-cpu-models(7), and `query-cpu-definitions` in qemu-qmp-ref(7)). */
 
 import { parseJson } from '@n3x/core/base/json';
-import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS, KERNEL_FLAGS, namesIn } from '@n3x/core/model/cpu-names';
-import { EMULATED, type Processor, processorSchema } from '@n3x/core/model/live';
+import { EMULATED, type Processor, processorSchema } from '@n3x/core/model/move/live';
+import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS, KERNEL_FLAGS, namesIn } from '@n3x/core/model/placement/cpu-names';
 import { z } from 'zod';
 import { readFile } from '../../base/disk.ts';
 import { type Exec, exec } from '../../base/exec.ts';

@@ -1,6 +1,6 @@
 /** Finds the programs and the firmware for image-based VMs. */
 import { join } from 'node:path';
-import { type QemuFacts, versionRank } from '@n3x/core/model/qemu';
+import { type QemuFacts, versionRank } from '@n3x/core/model/host/qemu';
 import { type Exec, exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 

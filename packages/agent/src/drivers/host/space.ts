@@ -1,6 +1,6 @@
 /** Measures the file systems that a host needs besides its pools. */
 import { dirname, join } from 'node:path';
-import type { FileSystemSpace, SpacePlace } from '@n3x/core/model/space';
+import type { FileSystemSpace, SpacePlace } from '@n3x/core/model/host/space';
 import { stat, statfs } from '../../base/disk.ts';
 import { exists } from '../../base/files.ts';
 

@@ -1,5 +1,5 @@
 /** `built.json`, in a VM's state directory: the sources of its runner. */
-import { type Built, builtSchema } from '@n3x/core/model/built';
+import { type Built, builtSchema } from '@n3x/core/model/vm/built';
 import { z } from 'zod';
 import type { Layout } from './layout.ts';
 import { releaseOf } from './runner.ts';

@@ -1,6 +1,6 @@
 /** `guest.json`, in the state directory of a VM with a user's flake. Not in `n3x.json`, which earlier versions must read. */
 import { parseJson } from '@n3x/core/base/json';
-import { type EvaluatedGuest, evaluatedGuestSchema } from '@n3x/core/model/revision';
+import { type EvaluatedGuest, evaluatedGuestSchema } from '@n3x/core/model/vm/revision';
 import { discard } from '../../base/guarded-files.ts';
 import type { Layout } from './layout.ts';
 

@@ -1,8 +1,8 @@
 /** `live.json`, in a VM's state directory: what its process has booted on, and its part in a live migration. */
 
 import { parseJson } from '@n3x/core/base/json';
-import { bootStateSchema } from '@n3x/core/model/live';
-import { vmIoSchema } from '@n3x/core/model/vm-io';
+import { bootStateSchema } from '@n3x/core/model/move/live';
+import { vmIoSchema } from '@n3x/core/model/vm/vm-io';
 import type { ObservedVm } from '@n3x/core/ports/driver';
 import { MOVE_SOCKET } from '@n3x/core/runner/start-arguments';
 import { z } from 'zod';

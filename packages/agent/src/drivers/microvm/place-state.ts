@@ -1,6 +1,6 @@
 /** What a host has at the path of an image or a share. */
 import { dirname, join } from 'node:path';
-import { isBelow } from '@n3x/core/model/data-place';
+import { isBelow } from '@n3x/core/model/volume/data-place';
 import { lchown, lstat, mkdir, openTree, realpath } from '../../base/disk.ts';
 import { FileRefused } from '../../base/failure.ts';
 import { unlessCode, unlessMissing } from '../../base/files.ts';

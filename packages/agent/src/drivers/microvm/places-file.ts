@@ -1,7 +1,7 @@
 /** `places.json`, in a VM's directory: where its guest keeps data. Not in `n3x.json`, which earlier versions must read. */
 
 import { parseJson } from '@n3x/core/base/json';
-import { dataPlacesSchema, declarationSchema } from '@n3x/core/model/data-place';
+import { dataPlacesSchema, declarationSchema } from '@n3x/core/model/volume/data-place';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../base/atomic-file.ts';
 import type { Layout } from './layout.ts';

@@ -5,7 +5,7 @@ import { SYSTEM_LINK, TEMPLATE_LINK } from '@n3x/core/guest/fill-template';
 import type { RunnerFiles } from '@n3x/core/guest/runner-difference';
 import { NOTES_FILE, type RunnerNotes, runnerNotesSchema } from '@n3x/core/guest/runner-modules';
 import type { NixSystem } from '@n3x/core/model/names';
-import type { Forward } from '@n3x/core/model/vm';
+import type { Forward } from '@n3x/core/model/vm/vm';
 import { open, readdir, readFile, readlink, stat } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists, isMissing, unlessMissing } from '../../base/files.ts';

@@ -4,8 +4,8 @@
  */
 
 import { parseJson } from '@n3x/core/base/json';
-import { probeSchema } from '@n3x/core/model/health';
-import { failedUnitsSchema } from '@n3x/core/model/revision';
+import { probeSchema } from '@n3x/core/model/vm/health';
+import { failedUnitsSchema } from '@n3x/core/model/vm/revision';
 import { z } from 'zod';
 import { discard } from '../../base/guarded-files.ts';
 import type { Layout } from './layout.ts';

@@ -4,9 +4,9 @@
  */
 
 import { parseJson } from '@n3x/core/base/json';
-import { plainMac } from '@n3x/core/model/mac';
-import { type EvaluatedTap, evaluatedTapSchema } from '@n3x/core/model/revision';
-import { isConnected } from '@n3x/core/model/vm-address';
+import { plainMac } from '@n3x/core/model/network/mac';
+import { isConnected } from '@n3x/core/model/network/vm-address';
+import { type EvaluatedTap, evaluatedTapSchema } from '@n3x/core/model/vm/revision';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { z } from 'zod';
 import { DriverFailure } from '../../base/failure.ts';

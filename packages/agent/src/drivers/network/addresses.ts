@@ -1,5 +1,5 @@
 /** The addresses of a network on its host, in the forms that programs take. */
-import type { Family } from '@n3x/core/model/ip';
+import type { Family } from '@n3x/core/model/network/ip';
 import type { HostNetwork } from '@n3x/core/ports/networks';
 
 /** The IP version of an address or subnet. */

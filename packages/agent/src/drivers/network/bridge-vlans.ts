@@ -1,6 +1,6 @@
 /** Finds out whether the VLANs of a network get through a bridge that n3xd has not made. Only its owner can change that. */
-import { vlansOf } from '@n3x/core/model/bridge';
-import type { LinkProblem } from '@n3x/core/model/trunk';
+import { vlansOf } from '@n3x/core/model/network/bridge';
+import type { LinkProblem } from '@n3x/core/model/network/trunk';
 import type { HostLan } from '@n3x/core/ports/networks';
 import { z } from 'zod';
 import type { Exec } from '../../base/exec.ts';

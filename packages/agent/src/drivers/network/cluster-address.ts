@@ -3,7 +3,7 @@
  */
 
 import { describeError } from '@n3x/core/base/errors';
-import { ADDRESS_BITS, type Address, parseAddress } from '@n3x/core/model/ip';
+import { ADDRESS_BITS, type Address, parseAddress } from '@n3x/core/model/network/ip';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { bootMs } from '../../base/boot-clock.ts';
 import type { Exec } from '../../base/exec.ts';

@@ -2,7 +2,7 @@
 import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import type { Forward } from '@n3x/core/model/vm';
+import type { Forward } from '@n3x/core/model/vm/vm';
 import { LINK_PREFIX } from './links.ts';
 
 /** A port at one address of this host. */

@@ -1,6 +1,6 @@
 /** Connects the guests of networks on the host's own bridges, and tells the switches where they are. */
 import { describeError } from '@n3x/core/base/errors';
-import type { BlockedNetwork } from '@n3x/core/model/bridge';
+import type { BlockedNetwork } from '@n3x/core/model/network/bridge';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { GuestLink, HostLan } from '@n3x/core/ports/networks';
 import type { Exec } from '../../base/exec.ts';

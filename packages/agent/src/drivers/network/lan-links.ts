@@ -1,5 +1,5 @@
 /** Puts taps into bridges that n3xd has not made. No command here changes such a bridge or its other ports. */
-import { BRIDGES_MAX, bridgeNameSchema } from '@n3x/core/model/bridge';
+import { BRIDGES_MAX, bridgeNameSchema } from '@n3x/core/model/network/bridge';
 import type { GuestLink, HostLan, HostNetworks } from '@n3x/core/ports/networks';
 import type { Exec } from '../../base/exec.ts';
 import { arping } from './arping.ts';

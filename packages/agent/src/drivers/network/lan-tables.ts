@@ -2,7 +2,7 @@
  * The firewall for guests on bridges of the host. It judges only packets from and to their taps. It also notes their
  * addresses in two sets, so n3xd needs no agent in the guest and reads none of its packets.
  */
-import { FAMILIES } from '@n3x/core/model/ip';
+import { FAMILIES } from '@n3x/core/model/network/ip';
 import type { HostLan } from '@n3x/core/ports/networks';
 import { ofFamily } from './addresses.ts';
 import { HERALD } from './lan-links.ts';

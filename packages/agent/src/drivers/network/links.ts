@@ -4,8 +4,8 @@
  */
 
 import { existsSync } from 'node:fs';
-import { overlaps, parseSubnet } from '@n3x/core/model/ip';
-import { TRUNK_VLANS_MAX, type Trunk } from '@n3x/core/model/trunk';
+import { overlaps, parseSubnet } from '@n3x/core/model/network/ip';
+import { TRUNK_VLANS_MAX, type Trunk } from '@n3x/core/model/network/trunk';
 import type { HostNetwork, HostNetworks } from '@n3x/core/ports/networks';
 import { z } from 'zod';
 import { sharedOf } from './addresses.ts';

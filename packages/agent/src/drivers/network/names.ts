@@ -3,8 +3,8 @@
  * addresses only to guests of its host, and the cluster has chosen them, so no servers need to agree.
  */
 
-import { NAME_DOMAIN } from '@n3x/core/model/network-limits';
-import { localName } from '@n3x/core/model/vm-name';
+import { NAME_DOMAIN } from '@n3x/core/model/network/network-limits';
+import { localName } from '@n3x/core/model/vm/vm-name';
 import type { HostNetwork, HostNetworks } from '@n3x/core/ports/networks';
 import { nameServerOf } from './addresses.ts';
 import { LINK_PREFIX, namesOf } from './links.ts';

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { formatAddress } from '@n3x/core/model/ip';
+import { formatAddress } from '@n3x/core/model/network/ip';
 import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { Exec } from '../../base/exec.ts';
 import { bare, ofFamily, sharedOf } from './addresses.ts';

@@ -10,8 +10,8 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { describeError } from '@n3x/core/base/errors';
-import { BLOCKED_NETWORKS_MAX } from '@n3x/core/model/bridge';
-import { type Trunk, trunkProblem } from '@n3x/core/model/trunk';
+import { BLOCKED_NETWORKS_MAX } from '@n3x/core/model/network/bridge';
+import { type Trunk, trunkProblem } from '@n3x/core/model/network/trunk';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import {
   allNetworks,

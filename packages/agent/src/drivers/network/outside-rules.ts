@@ -2,7 +2,7 @@
  * Limits what guests reach outside their network. The rules sit at the tap, so they hold whether the host bridges or routes
  * the packet. A set remembers who has sent to a guest, and the guest may answer those.
  */
-import { FAMILIES, formatRange, parseRange } from '@n3x/core/model/ip';
+import { FAMILIES, formatRange, parseRange } from '@n3x/core/model/network/ip';
 import {
   allNetworks,
   type HostLan,

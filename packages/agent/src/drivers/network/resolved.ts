@@ -1,6 +1,6 @@
 /** Lets the programs of a host look up the names of guests, if the host uses systemd-resolved. */
 
-import { NAME_DOMAIN } from '@n3x/core/model/network-limits';
+import { NAME_DOMAIN } from '@n3x/core/model/network/network-limits';
 import type { HostNetworks } from '@n3x/core/ports/networks';
 import { readFile } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';

@@ -2,7 +2,7 @@
  * Routes on networks with an external gateway: one to each guest and host, and none to the subnet. Other machines there
  * reach the host through their router. If it answered them directly, firewalls would see only one direction and drop it.
  */
-import { FAMILIES } from '@n3x/core/model/ip';
+import { FAMILIES } from '@n3x/core/model/network/ip';
 import type { HostNetwork } from '@n3x/core/ports/networks';
 import { z } from 'zod';
 import type { Exec } from '../../base/exec.ts';

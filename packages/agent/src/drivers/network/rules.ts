@@ -2,7 +2,7 @@
  * Who may connect to whom on a network with rules, for the bridge's firewall. Not every kernel follows connections on a
  * bridge. So only the first packet of a TCP connection needs a rule, and a set remembers which answers of UDP are expected.
  */
-import { FAMILIES, type Family, parseAddress } from '@n3x/core/model/ip';
+import { FAMILIES, type Family, parseAddress } from '@n3x/core/model/network/ip';
 import { type AllowedTraffic, allNetworks, type HostNetwork, type HostNetworks } from '@n3x/core/ports/networks';
 import { bare, ofFamily, sharedOf } from './addresses.ts';
 import { namesOf, suffixOf, VXLAN_PORT } from './links.ts';

@@ -10,7 +10,7 @@ import {
   type OwnProfile,
   PROFILE_NUMBERS,
   SHAPES,
-} from '@n3x/core/model/link-profile';
+} from '@n3x/core/model/host/link-profile';
 import { allNetworks, type HostNetworks } from '@n3x/core/ports/networks';
 import { z } from 'zod';
 import type { Exec } from '../../base/exec.ts';

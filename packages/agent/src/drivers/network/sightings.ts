@@ -1,5 +1,5 @@
 /** Reads the addresses that the firewall has noted for the guests on bridges of the host. */
-import { formatAddress } from '@n3x/core/model/ip';
+import { formatAddress } from '@n3x/core/model/network/ip';
 import type { Sighting } from '@n3x/core/ports/networks';
 import type { Exec } from '../../base/exec.ts';
 import { CLAIMS, LEASES } from './lan-tables.ts';

@@ -4,7 +4,7 @@
  * every host, so no request for them passes between hosts.
  */
 import { createHash } from 'node:crypto';
-import type { Family } from '@n3x/core/model/ip';
+import type { Family } from '@n3x/core/model/network/ip';
 import type { HostNetwork, HostNetworks } from '@n3x/core/ports/networks';
 import { bare, familyOf, ofFamily, sharedOf } from './addresses.ts';
 import { clusterPortRules } from './cluster-ports.ts';

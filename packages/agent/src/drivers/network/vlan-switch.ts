@@ -4,8 +4,8 @@
  * VLANs or not. The switch itself is on no VLAN, so no guest reaches the host through it.
  */
 import { createHash } from 'node:crypto';
-import { vlansOf } from '@n3x/core/model/bridge';
-import { UNTAGGED_VLAN } from '@n3x/core/model/network-limits';
+import { vlansOf } from '@n3x/core/model/network/bridge';
+import { UNTAGGED_VLAN } from '@n3x/core/model/network/network-limits';
 import type { HostLan } from '@n3x/core/ports/networks';
 import { losesTag, nativeVlan, type PortVlans, PVID, UNTAGGED, type VlanRange } from './bridge-vlans.ts';
 import { type FoundLinks, isUp, LINK_PREFIX, type Link, type Maker, PORT_MAC, WITHOUT_ADDRESS } from './links.ts';

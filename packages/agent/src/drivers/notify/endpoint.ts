@@ -1,7 +1,7 @@
 /** Reads the files of a webhook or of ntfy. They are read for each message, so a token may change. No error quotes them. */
 
 import { N3xError } from '@n3x/core/base/errors';
-import type { ChannelSettings } from '@n3x/core/model/channel';
+import type { ChannelSettings } from '@n3x/core/model/channel/channel';
 import { stat } from '../../base/disk.ts';
 import { readSmallText } from '../../base/small-file.ts';
 

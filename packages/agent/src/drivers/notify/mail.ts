@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { N3xError } from '@n3x/core/base/errors';
 import { Redactor } from '@n3x/core/base/redaction';
-import type { ChannelSettings } from '@n3x/core/model/channel';
+import type { ChannelSettings } from '@n3x/core/model/channel/channel';
 import { type NotifyAction, SEND_LIMIT_MS } from '@n3x/core/ports/notify';
 import { access } from '../../base/disk.ts';
 import { childEnvironment, commandPath, exec } from '../../base/exec.ts';

@@ -1,5 +1,5 @@
 /** The words of a notification. Messages of warnings may contain any text of users and guests. */
-import type { Notice } from '@n3x/core/model/channel';
+import type { Notice } from '@n3x/core/model/channel/channel';
 import type { NotifyAction } from '@n3x/core/ports/notify';
 
 /** ntfy turns a message of 4096 bytes into an attachment. */

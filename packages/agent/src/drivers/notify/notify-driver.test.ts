@@ -6,7 +6,7 @@ import { createServer as createTlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import type { ChannelSettings, Notice } from '@n3x/core/model/channel';
+import type { ChannelSettings, Notice } from '@n3x/core/model/channel/channel';
 import t, { type Test } from 'tap';
 import { scratch } from '../../base/test-scratch.ts';
 import { tlsFiles } from '../../http/test-tls.ts';

@@ -1,6 +1,6 @@
 /** Whether this host has what a channel needs. */
 import { N3xError } from '@n3x/core/base/errors';
-import type { ChannelSettings } from '@n3x/core/model/channel';
+import type { ChannelSettings } from '@n3x/core/model/channel/channel';
 
 /** Why this host could not send, in one line without secrets; undefined if it could. It contacts nobody. */
 export async function whyCannotSend(settings: ChannelSettings): Promise<string | undefined> {

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { N3xError } from '@n3x/core/base/errors';
 import type { PowerOrder } from '@n3x/core/machine/host/power-switch';
-import type { Bmc } from '@n3x/core/model/power-method';
+import type { Bmc } from '@n3x/core/model/host/power-method';
 import { exec, type RunResult, toolEnvironment } from '../../base/exec.ts';
 
 /** Time limit in ms for one run. For a status, ipmitool itself gives up on a silent BMC after 6 s. */

@@ -2,7 +2,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { N3xError } from '@n3x/core/base/errors';
-import type { WakeOnLan } from '@n3x/core/model/power-method';
+import type { WakeOnLan } from '@n3x/core/model/host/power-method';
 
 /** Nothing acknowledges a packet, so it goes out several times. */
 const COPIES = 3;

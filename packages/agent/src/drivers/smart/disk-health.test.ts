@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert } from '@n3x/core/base/assert';
-import { diskTroubleSchema } from '@n3x/core/model/disk-trouble';
+import { diskTroubleSchema } from '@n3x/core/model/host/disk-trouble';
 import t, { type Test } from 'tap';
 import { type Exec, exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';

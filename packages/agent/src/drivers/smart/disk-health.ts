@@ -1,8 +1,8 @@
 /** Watches the health of a host's disks, outside of the event loop. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
-import { type DiskTrouble, TROUBLED_DISKS_MAX } from '@n3x/core/model/disk-trouble';
-import type { HostFacts } from '@n3x/core/model/host';
+import { type DiskTrouble, TROUBLED_DISKS_MAX } from '@n3x/core/model/host/disk-trouble';
+import type { HostFacts } from '@n3x/core/model/host/host';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../base/atomic-file.ts';

@@ -1,5 +1,5 @@
 /** What a host remembers about a disk, and when that needs a person. */
-import type { DiskTrouble } from '@n3x/core/model/disk-trouble';
+import type { DiskTrouble } from '@n3x/core/model/host/disk-trouble';
 import { z } from 'zod';
 import { type Findings, type Health, SECTIONS } from './report.ts';
 

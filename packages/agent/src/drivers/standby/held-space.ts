@@ -1,7 +1,7 @@
 /** The disk space of the runners that a host holds in advance. A store path counts once, however many of them need it. */
 
+import { COLLECT_GARBAGE } from '@n3x/core/model/host/space';
 import { formatSizeMib } from '@n3x/core/model/quantity';
-import { COLLECT_GARBAGE } from '@n3x/core/model/space';
 import { DISK_FULL, OVER_LIMIT } from '@n3x/core/ports/standby';
 import { statfs } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { RolloutCheck } from '@n3x/core/model/rollout';
+import type { RolloutCheck } from '@n3x/core/model/rollout/rollout';
 import t from 'tap';
 import { childEnvironment, exec } from '../../base/exec.ts';
 import { checkHost } from './checks.ts';

@@ -1,5 +1,5 @@
 /** Checks a host on its new system: with the rollout's checks, and for units that have failed or stopped. */
-import type { RolloutCheck } from '@n3x/core/model/rollout';
+import type { RolloutCheck } from '@n3x/core/model/rollout/rollout';
 import type { PartOutcome } from '@n3x/core/ports/system';
 import { childEnvironment, type Exec } from '../../base/exec.ts';
 import { pause } from '../../base/waiting.ts';

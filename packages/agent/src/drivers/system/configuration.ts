@@ -2,8 +2,8 @@
 
 import { join } from 'node:path';
 import { firstFew } from '@n3x/core/base/first-few';
-import { configurationsOf } from '@n3x/core/model/install';
 import { isLocalFlake } from '@n3x/core/model/names';
+import { configurationsOf } from '@n3x/core/model/netboot/install';
 import { z } from 'zod';
 import { mkdir, realpath, rm } from '../../base/disk.ts';
 import { childEnvironment, type Exec, exec, type RunResult } from '../../base/exec.ts';

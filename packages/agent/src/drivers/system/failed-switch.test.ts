@@ -1,7 +1,7 @@
 /** Switches that are not kept. The lines of output are those of NixOS's switch-to-configuration. */
 import { appendFile, chmod, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { RolloutSpec } from '@n3x/core/model/rollout';
+import type { RolloutSpec } from '@n3x/core/model/rollout/rollout';
 import t from 'tap';
 import { TestNixos } from './test-nixos.ts';
 

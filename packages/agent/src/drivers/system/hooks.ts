@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
-import { rolloutModeSchema } from '@n3x/core/model/rollout-host';
+import { rolloutModeSchema } from '@n3x/core/model/rollout/rollout-host';
 import type { HookedTurn, ObservedSystem, ObservedTurn, PartOutcome } from '@n3x/core/ports/system';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../base/atomic-file.ts';

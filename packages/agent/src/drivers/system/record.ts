@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path';
-import { rolloutModeSchema } from '@n3x/core/model/rollout-host';
+import { rolloutModeSchema } from '@n3x/core/model/rollout/rollout-host';
 import { INTERRUPTIONS, type Interruption, type SystemChange } from '@n3x/core/ports/system';
 import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../base/atomic-file.ts';

@@ -1,6 +1,6 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { RolloutSpec } from '@n3x/core/model/rollout';
+import type { RolloutSpec } from '@n3x/core/model/rollout/rollout';
 import t from 'tap';
 import { beginLog, type LoggedRollout } from './rollout-log.ts';
 import { TestNixos } from './test-nixos.ts';

@@ -1,7 +1,7 @@
 import { appendFile, mkdir, readlink, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RolloutSpec } from '@n3x/core/model/rollout';
+import type { RolloutSpec } from '@n3x/core/model/rollout/rollout';
 import t, { type Test } from 'tap';
 import { exec } from '../../base/exec.ts';
 import { exists, readIfThere } from '../../base/files.ts';

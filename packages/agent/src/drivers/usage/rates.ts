@@ -1,6 +1,6 @@
 /** Turns two samples into rates. */
 import type { HostUsage, VmCounters, VmUsage } from '@n3x/core/api/usage-routes';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import type { Sample } from './usage-meter.ts';
 
 type Interval = readonly [before: Sample, now: Sample];

@@ -1,5 +1,5 @@
 /** A meter for tests, on whose host everything grows steadily. */
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import type { HostMeter, Sample } from './usage-meter.ts';
 
 /** Each VM has run for ten seconds on half a core. The host has one of four cores busy. */

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { chmod, mkdir, readdir, readFile, readlink, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import t from 'tap';
 import { signalProcess } from '../../base/exec.ts';

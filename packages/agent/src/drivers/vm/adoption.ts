@@ -5,7 +5,7 @@
 
 import { join } from 'node:path';
 import { markText } from '@n3x/core/host/marks';
-import { START_ARGUMENTS } from '@n3x/core/model/live';
+import { START_ARGUMENTS } from '@n3x/core/model/move/live';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { readdir } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';

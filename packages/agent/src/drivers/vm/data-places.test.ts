@@ -1,5 +1,5 @@
 /** No guest starts on an empty image or share in the place of its data. Needs root, for mounts. */
-import type { DataPlace } from '@n3x/core/model/data-place';
+import type { DataPlace } from '@n3x/core/model/volume/data-place';
 import t, { type Test } from 'tap';
 import { DataHost, IMAGE, MARKER, SHARE, wiki } from '../storage/declared/test-host.ts';
 import { installPlaces, noteCreatedImages, preparePlaces } from './data-places.ts';

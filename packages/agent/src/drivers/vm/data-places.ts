@@ -2,9 +2,9 @@
 import { join, relative } from 'node:path';
 import { locatePlaces } from '@n3x/core/guest/data-places';
 import { droppedVolumeProblem } from '@n3x/core/host/vm/data-places';
-import { type DataPlace, isBelow, isInside, isOnDisk, isSamePlace } from '@n3x/core/model/data-place';
-import { dataPlaceText } from '@n3x/core/model/data-place-text';
-import { isOnSharedStorage, serves } from '@n3x/core/model/vm-data';
+import { type DataPlace, isBelow, isInside, isOnDisk, isSamePlace } from '@n3x/core/model/volume/data-place';
+import { dataPlaceText } from '@n3x/core/model/volume/data-place-text';
+import { isOnSharedStorage, serves } from '@n3x/core/model/volume/vm-data';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { chmod, constants, mkdir, open, stat } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
 import { STOP_WAIT_MAX_SECONDS } from '@n3x/core/machine/start-order/graph';
-import { SYSTEM_TIMEOUTS } from '@n3x/core/model/boot-limits';
+import { SYSTEM_TIMEOUTS } from '@n3x/core/model/vm/boot-limits';
 import type { DriverVm, ShutdownOrder } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { Marker } from '../microvm/marker.ts';

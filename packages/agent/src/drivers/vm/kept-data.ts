@@ -2,7 +2,7 @@
 import { basename, dirname } from 'node:path';
 import type { SetAsideView } from '@n3x/core/api/adoption-routes';
 import { describeError } from '@n3x/core/base/errors';
-import { type HostFacts, SET_ASIDE_MAX } from '@n3x/core/model/host';
+import { type HostFacts, SET_ASIDE_MAX } from '@n3x/core/model/host/host';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { openTree, rm } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';

@@ -3,7 +3,7 @@
 import { type Duplex, PassThrough, type Readable, type Writable } from 'node:stream';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { isVouched } from '@n3x/core/machine/vm/vouching';
-import type { Power } from '@n3x/core/model/vm';
+import type { Power } from '@n3x/core/model/vm/vm';
 import type { ShutdownOrder } from '@n3x/core/ports/driver';
 import {
   CANCELLED,

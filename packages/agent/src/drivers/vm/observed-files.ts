@@ -1,4 +1,4 @@
-import type { EvaluatedTap } from '@n3x/core/model/revision';
+import type { EvaluatedTap } from '@n3x/core/model/vm/revision';
 import type { LastExit, ObservedVm } from '@n3x/core/ports/driver';
 import { exists } from '../../base/files.ts';
 import { readBuilt } from '../microvm/built-file.ts';

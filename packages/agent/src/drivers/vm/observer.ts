@@ -1,9 +1,9 @@
 /** Finds the VMs on the host by inspecting it, and reports changes. */
 
 import { same } from '@n3x/core/machine/state/difference';
-import { healthOf as healthSettings } from '@n3x/core/model/care';
-import { sinceLastShutdown } from '@n3x/core/model/console-signs';
-import type { Probe } from '@n3x/core/model/health';
+import { healthOf as healthSettings } from '@n3x/core/model/vm/care';
+import { sinceLastShutdown } from '@n3x/core/model/vm/console-signs';
+import type { Probe } from '@n3x/core/model/vm/health';
 import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import { isUnderWay } from '@n3x/core/ports/live';
 import { readdir } from '../../base/disk.ts';

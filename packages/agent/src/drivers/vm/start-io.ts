@@ -1,12 +1,12 @@
 /** Fits the disks and network cards of a QEMU guest to this host, just before its start. */
 import { resolve } from 'node:path';
 import { BRIDGE_HELPER } from '@n3x/core/guest/interfaces';
-import { isMachineVolume } from '@n3x/core/model/boot-limits';
-import { emulatedOn } from '@n3x/core/model/emulation';
-import { START_ARGUMENTS } from '@n3x/core/model/live';
+import { START_ARGUMENTS } from '@n3x/core/model/move/live';
 import type { NixSystem } from '@n3x/core/model/names';
-import type { VmIo } from '@n3x/core/model/vm-io';
-import type { AttachedVolume } from '@n3x/core/model/volume';
+import { emulatedOn } from '@n3x/core/model/placement/emulation';
+import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
+import type { VmIo } from '@n3x/core/model/vm/vm-io';
+import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { ioArguments, type VolumeSupport } from '@n3x/core/runner/io-arguments';
 import { readFile, readlink } from '../../base/disk.ts';

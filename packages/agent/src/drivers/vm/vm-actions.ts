@@ -1,11 +1,11 @@
 /** The driver's actions on one VM: build, start, insert, keys, plug, switch, keep, send, resume, stop, remove. Each may be repeated. */
 
 import { createHash } from 'node:crypto';
-import { emulatedOn } from '@n3x/core/model/emulation';
 import type { NixSystem } from '@n3x/core/model/names';
-import type { Evaluated } from '@n3x/core/model/revision';
-import { bootOf } from '@n3x/core/model/vm';
-import { pinFor } from '@n3x/core/model/vm-pins';
+import { emulatedOn } from '@n3x/core/model/placement/emulation';
+import type { Evaluated } from '@n3x/core/model/vm/revision';
+import { bootOf } from '@n3x/core/model/vm/vm';
+import { pinFor } from '@n3x/core/model/vm/vm-pins';
 import { type DriverAction, type DriverVm, NO_LEASE } from '@n3x/core/ports/driver';
 import type { SwitchAction } from '@n3x/core/ports/switch';
 import { rm } from '../../base/disk.ts';

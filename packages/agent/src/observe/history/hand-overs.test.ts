@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert } from '@n3x/core/base/assert';
 import type { Command } from '@n3x/core/machine/command';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t, { type Test } from 'tap';
 import { TestCluster, TestHost, tunnelPair } from '../../api/test-cluster.ts';
 import { scratch } from '../../base/test-scratch.ts';

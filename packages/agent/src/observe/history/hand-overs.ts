@@ -11,7 +11,7 @@ import { describeError } from '@n3x/core/base/errors';
 import { ARCHIVE_BYTES, Archive } from '@n3x/core/history/archive';
 import { keeperOf } from '@n3x/core/history/keeper';
 import type { ObjectChange } from '@n3x/core/model/object';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import { withDeadline } from '../../base/waiting.ts';
 import { Watcher } from '../../base/watcher.ts';
 import type { SecretsHost } from '../../secrets/secrets-host.ts';

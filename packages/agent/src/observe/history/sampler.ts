@@ -2,7 +2,7 @@
 import type { PoolUsage } from '@n3x/core/api/usage-routes';
 import { arePoolsDue, isRecent } from '@n3x/core/history/schedule';
 import { HOST_METRICS, POOL_METRICS, VM_METRICS } from '@n3x/core/model/usage-history';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import { hostRates, vmRates } from '../../drivers/usage/rates.ts';
 import type { HostMeter, Sample } from '../../drivers/usage/usage-meter.ts';
 import { type HistoryFiles, HOST_FILE, poolFile, vmFile } from './history-files.ts';

@@ -1,7 +1,7 @@
 /** Watches the file systems that a host needs besides its pools, for its metrics and its facts. */
 import { describeError } from '@n3x/core/base/errors';
-import type { HostFacts } from '@n3x/core/model/host';
-import { type FileSystemSpace, type Shortage, shortagesOf } from '@n3x/core/model/space';
+import type { HostFacts } from '@n3x/core/model/host/host';
+import { type FileSystemSpace, type Shortage, shortagesOf } from '@n3x/core/model/host/space';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { Watcher } from '../../base/watcher.ts';
 import {

@@ -4,7 +4,7 @@
  */
 
 import type { ObjectChange } from '@n3x/core/model/object';
-import { isHalted, type Vm } from '@n3x/core/model/vm';
+import { isHalted, type Vm } from '@n3x/core/model/vm/vm';
 import { childOf, rootOf, type SpanContext, type SpanSink } from './span.ts';
 
 /** Maximum number of open traces. The oldest ones make room, since a VM may be pending for ever. */

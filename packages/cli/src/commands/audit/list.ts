@@ -1,7 +1,7 @@
 /** `audit` */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import type { AuditLine } from '@n3x/core/model/audit';
+import type { AuditLine } from '@n3x/core/model/user/audit';
 import type { Context } from '../../invocation/context.ts';
 import { auditText } from '../../output/audit-text.ts';
 import { CommandFailure } from '../../output/error-report.ts';

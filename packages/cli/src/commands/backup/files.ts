@@ -9,7 +9,7 @@ import { IMPORT_UPGRADE, MANIFEST_BYTES_MAX, MANIFEST_FILE } from '@n3x/core/api
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { readTarHeader, TAR_BLOCK } from '@n3x/core/base/tar';
-import { type Manifest, manifestSchema } from '@n3x/core/model/backup-job';
+import { type Manifest, manifestSchema } from '@n3x/core/model/backup/backup-job';
 import type { Context } from '../../invocation/context.ts';
 import { jobLine } from '../../output/backup-text.ts';
 import { Interrupted } from '../../output/error-report.ts';

@@ -2,10 +2,10 @@
 import type { HostView, VmView } from '@n3x/core/api/schemas';
 import type { BackupView, JobView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { poolFailure } from '@n3x/core/model/pool';
-import { isExcluded } from '@n3x/core/model/protection';
-import { idsOf } from '@n3x/core/model/stored-backup';
-import { madeAt } from '@n3x/core/model/volume';
+import { idsOf } from '@n3x/core/model/backup/stored-backup';
+import { poolFailure } from '@n3x/core/model/volume/pool';
+import { isExcluded } from '@n3x/core/model/volume/protection';
+import { madeAt } from '@n3x/core/model/volume/volume';
 import type { Context } from '../../invocation/context.ts';
 
 /** `lost`: a restore in place can cost nothing. An error says why only the user can decide. */

@@ -1,7 +1,7 @@
 import type { VmView } from '@n3x/core/api/schemas';
 import type { BackupView, JobView } from '@n3x/core/api/vm-backup-routes';
-import { manifestSchema } from '@n3x/core/model/backup-job';
-import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
+import { manifestSchema } from '@n3x/core/model/backup/backup-job';
+import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t, { type Test } from 'tap';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
 import { makeHost, makeStatus, makeVm } from '../../testing/objects.ts';

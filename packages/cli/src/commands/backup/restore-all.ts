@@ -2,7 +2,7 @@
 import type { VmView } from '@n3x/core/api/schemas';
 import type { BackupView, JobView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { DEFAULT_PROJECT, projectOf } from '@n3x/core/model/vm-name';
+import { DEFAULT_PROJECT, projectOf } from '@n3x/core/model/vm/vm-name';
 import type { Context } from '../../invocation/context.ts';
 import { Interrupted, reportOf } from '../../output/error-report.ts';
 import { ExitWith } from '../../output/exit-codes.ts';

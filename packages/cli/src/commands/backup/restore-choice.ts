@@ -1,9 +1,9 @@
 /** Chooses the backups that bring a whole cluster back, and their order. */
 import type { BackupView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { hasFixedAddress } from '@n3x/core/model/fixed-address';
-import type { VmSpec } from '@n3x/core/model/vm';
-import { projectOf } from '@n3x/core/model/vm-name';
+import { hasFixedAddress } from '@n3x/core/model/network/fixed-address';
+import type { VmSpec } from '@n3x/core/model/vm/vm';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { formatTime } from '../../sdk/texts/age.ts';
 import { printable } from '../../sdk/texts/printable.ts';

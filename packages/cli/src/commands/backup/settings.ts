@@ -1,7 +1,7 @@
 /** The verbs of targets and schedules. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { projectOf } from '@n3x/core/model/vm-name';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { agree } from '../../invocation/consent.ts';
 import type { Context } from '../../invocation/context.ts';
 import { scheduleTable, scheduleText, targetTable } from '../../output/backup-text.ts';

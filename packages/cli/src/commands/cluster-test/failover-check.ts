@@ -1,8 +1,8 @@
 /** The check of a failover. The user cuts the power or the network of a host, because only that is a real failure. */
 import type { ClusterStatus, HostView, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { INTERVAL_MIN_SECONDS } from '@n3x/core/model/protection';
-import { snapshotIndex } from '@n3x/core/model/snapshot';
+import { snapshotIndex } from '@n3x/core/model/snapshot/snapshot';
+import { INTERVAL_MIN_SECONDS } from '@n3x/core/model/volume/protection';
 import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { follow } from '../../wait/poll.ts';

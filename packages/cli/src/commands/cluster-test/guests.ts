@@ -1,7 +1,7 @@
 /** The VMs of a cluster test. */
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { ROOT_VOLUME } from '@n3x/core/model/boot-limits';
+import { ROOT_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { waitForMove } from '../../wait/move-wait.ts';

@@ -1,12 +1,12 @@
 /** The checks of one network: the links between its hosts, and the traffic between guests on them. */
 import type { HostView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { bridgeProblem } from '@n3x/core/model/bridge';
-import { bridgeText } from '@n3x/core/model/bridge-text';
-import type { Network } from '@n3x/core/model/network';
-import { DEFAULT_VLAN_MTU } from '@n3x/core/model/network-limits';
-import { opensAll } from '@n3x/core/model/network-rule';
-import { trunkProblem } from '@n3x/core/model/trunk';
+import { bridgeProblem } from '@n3x/core/model/network/bridge';
+import { bridgeText } from '@n3x/core/model/network/bridge-text';
+import type { Network } from '@n3x/core/model/network/network';
+import { DEFAULT_VLAN_MTU } from '@n3x/core/model/network/network-limits';
+import { opensAll } from '@n3x/core/model/network/network-rule';
+import { trunkProblem } from '@n3x/core/model/network/trunk';
 import { formatBytes } from '../../sdk/texts/memory.ts';
 import type { Guest } from './guests.ts';
 import { failed, type Outcome, ok, skipped } from './results.ts';

@@ -2,7 +2,7 @@
 import type { ClusterStatus, HostView, PoolView } from '@n3x/core/api/schemas';
 import type { TargetView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import type { Network } from '@n3x/core/model/network';
+import type { Network } from '@n3x/core/model/network/network';
 import type { Context } from '../../invocation/context.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseChoice, TEST_PARTS } from '../../sdk/requests/choices.ts';

@@ -2,7 +2,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
-import { NO_AMOUNTS, untouchedDefault } from '@n3x/core/model/project';
+import { NO_AMOUNTS, untouchedDefault } from '@n3x/core/model/project/project';
 import t, { type Test } from 'tap';
 import { ApiDouble, scratchDirectory } from '../../testing/api-double.ts';
 import { makeClaim, makeLock } from '../../testing/locks.ts';

@@ -1,7 +1,7 @@
 /** `cluster update-sources`. */
 
-import { SOURCE_ROLES, type SourceRole } from '@n3x/core/model/built';
-import { pinText, revisionText, SOURCE_NAMES } from '@n3x/core/model/source-text';
+import { pinText, revisionText, SOURCE_NAMES } from '@n3x/core/model/cluster/source-text';
+import { SOURCE_ROLES, type SourceRole } from '@n3x/core/model/vm/built';
 import type { Context } from '../../invocation/context.ts';
 import { parseWholeFlake } from '../../sdk/requests/flake-reference.ts';
 import { printable } from '../../sdk/texts/printable.ts';

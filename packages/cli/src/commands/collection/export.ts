@@ -4,8 +4,8 @@ import { type Declaration, declarationSchema, isNamedInProject } from '@n3x/core
 import { normalized } from '@n3x/core/api/normalize';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
-import { DECLARED_MAX } from '@n3x/core/model/collection';
-import { vxlanOf } from '@n3x/core/model/network';
+import { DECLARED_MAX } from '@n3x/core/model/collection/collection';
+import { vxlanOf } from '@n3x/core/model/network/network';
 import type { Context } from '../../invocation/context.ts';
 import { withoutDefaults } from '../../output/without-defaults.ts';
 import { stringify } from '../../output/yaml.ts';

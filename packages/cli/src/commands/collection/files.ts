@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { type Declaration, declarationSchema, firstTwins, isNamedInProject } from '@n3x/core/api/collection-routes';
 import { normalized } from '@n3x/core/api/normalize';
 import { pasteHint } from '@n3x/core/base/text-file';
-import { collectionNameSchema, DECLARED_MAX } from '@n3x/core/model/collection';
+import { collectionNameSchema, DECLARED_MAX } from '@n3x/core/model/collection/collection';
 import { describeIssues, type Issue, issueLine } from '@n3x/core/model/issues';
 import { z } from 'zod';
 import type { Context } from '../../invocation/context.ts';

@@ -1,7 +1,7 @@
 /** `device create`, `list`, `show`, `set` and `delete`. */
 import { type MapRequest, mapRequestSchema } from '@n3x/core/api/device-routes';
 import { normalized } from '@n3x/core/api/normalize';
-import { mappingText } from '@n3x/core/model/device-uses';
+import { mappingText } from '@n3x/core/model/device/device-uses';
 import type { Context } from '../../invocation/context.ts';
 import { deviceDetails, deviceTable } from '../../output/device-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';

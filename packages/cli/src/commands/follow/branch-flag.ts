@@ -1,7 +1,7 @@
 /** Reads `--flake` of a follow. For another way to name a repository, the error has the reference to use. */
 import { spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
-import { branchSchema } from '@n3x/core/model/branch';
+import { branchSchema } from '@n3x/core/model/follow/branch';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 

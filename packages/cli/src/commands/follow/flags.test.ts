@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { windowText } from '@n3x/core/model/window';
+import { windowText } from '@n3x/core/model/follow/window';
 import t from 'tap';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { scratchDirectory } from '../../testing/api-double.ts';

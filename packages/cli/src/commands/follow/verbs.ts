@@ -2,7 +2,7 @@
 import type { FollowDetail } from '@n3x/core/api/follow-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import { windowText } from '@n3x/core/model/window';
+import { windowText } from '@n3x/core/model/follow/window';
 import { agree } from '../../invocation/consent.ts';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';

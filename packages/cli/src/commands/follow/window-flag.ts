@@ -1,6 +1,7 @@
 /** Reads `--window`. */
+
+import { WEEKDAYS, type Window, windowSchema } from '@n3x/core/model/follow/window';
 import { plainTime } from '@n3x/core/model/spellings';
-import { WEEKDAYS, type Window, windowSchema } from '@n3x/core/model/window';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 
 const FULL_NAMES = ['monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday', 'sunday'];

@@ -3,7 +3,7 @@ import { chmodSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { DeviceView } from '@n3x/core/api/device-routes';
-import type { Mapping } from '@n3x/core/model/device';
+import type { Mapping } from '@n3x/core/model/device/device';
 import t, { type Test } from 'tap';
 import { SHELLS } from '../../sdk/requests/choices.ts';
 import { ApiDouble, scratchDirectory } from '../../testing/api-double.ts';

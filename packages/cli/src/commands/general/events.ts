@@ -1,7 +1,7 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import { SOCKET_PRINCIPAL } from '@n3x/core/model/actor';
 import type { ClusterEvent } from '@n3x/core/model/event';
+import { SOCKET_PRINCIPAL } from '@n3x/core/model/user/actor';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';

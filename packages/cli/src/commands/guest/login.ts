@@ -4,7 +4,7 @@ import type { Duplex } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { keysText, sshKeyIdentity } from '@n3x/core/model/ssh-key';
+import { keysText, sshKeyIdentity } from '@n3x/core/model/user/ssh-key';
 import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';

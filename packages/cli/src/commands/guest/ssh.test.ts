@@ -5,7 +5,7 @@ import { PassThrough } from 'node:stream';
 import { promisify } from 'node:util';
 import type { VmCreateRequest } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { ApiDouble, apiError, scratchDirectory } from '../../testing/api-double.ts';
 import { makeVm } from '../../testing/objects.ts';

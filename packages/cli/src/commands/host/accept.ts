@@ -2,8 +2,8 @@
 
 import { acceptRequestSchema } from '@n3x/core/api/netboot-routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { diskText } from '@n3x/core/model/hardware-text';
-import type { HostRole } from '@n3x/core/model/host';
+import { diskText } from '@n3x/core/model/host/hardware-text';
+import type { HostRole } from '@n3x/core/model/host/host';
 import { nameSchema } from '@n3x/core/model/names';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';

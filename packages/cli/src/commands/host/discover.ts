@@ -1,7 +1,7 @@
 /** `host discover`. */
 
 import type { Discovery } from '@n3x/core/api/netboot-routes';
-import { DISCOVERY_MS_MAX, type ImageHolder } from '@n3x/core/model/boot-image';
+import { DISCOVERY_MS_MAX, type ImageHolder } from '@n3x/core/model/netboot/boot-image';
 import { agree } from '../../invocation/consent.ts';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';

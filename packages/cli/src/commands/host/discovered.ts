@@ -1,7 +1,7 @@
 /** `host list --discovered`. */
 
 import type { Discovered, Discovery } from '@n3x/core/api/netboot-routes';
-import { disksText, suggestedProfile } from '@n3x/core/model/hardware-text';
+import { disksText, suggestedProfile } from '@n3x/core/model/host/hardware-text';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import type { Context } from '../../invocation/context.ts';
 import { type Column, renderTable } from '../../output/table.ts';

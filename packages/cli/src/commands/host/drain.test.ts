@@ -1,5 +1,5 @@
 import type { DrainView } from '@n3x/core/api/move-routes';
-import { DRAIN_DEADLINE_MAX_SECONDS, DRAIN_PARALLEL_MAX } from '@n3x/core/model/drain';
+import { DRAIN_DEADLINE_MAX_SECONDS, DRAIN_PARALLEL_MAX } from '@n3x/core/model/host/drain';
 import t from 'tap';
 import { ApiDouble } from '../../testing/api-double.ts';
 import { EPOCH_MS, makeHost } from '../../testing/objects.ts';

@@ -1,5 +1,5 @@
 /** The verbs that empty a host, and let it take VMs again. */
-import type { DrainMode } from '@n3x/core/model/drain';
+import type { DrainMode } from '@n3x/core/model/host/drain';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { drainLine, drainTable, volumesLeftText } from '../../output/drain-text.ts';
 import { type DrainOptions, drainRequest } from '../../sdk/requests/drain-request.ts';

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Discovery } from '@n3x/core/api/netboot-routes';
 import { describeError } from '@n3x/core/base/errors';
-import { type ImageHolder, storeHashOf } from '@n3x/core/model/boot-image';
+import { type ImageHolder, storeHashOf } from '@n3x/core/model/netboot/boot-image';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';

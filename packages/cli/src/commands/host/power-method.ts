@@ -1,6 +1,7 @@
 /** Sets and deletes the power method of a host. */
-import { plainMac } from '@n3x/core/model/mac';
-import { type PowerMethod, powerMethodSchema } from '@n3x/core/model/power-method';
+
+import { type PowerMethod, powerMethodSchema } from '@n3x/core/model/host/power-method';
+import { plainMac } from '@n3x/core/model/network/mac';
 import type { Context } from '../../invocation/context.ts';
 import { powerMethodText } from '../../output/power-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';

@@ -4,7 +4,7 @@ import type { HostPowerView } from '@n3x/core/api/power-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
-import { isDisposable, isHostBound } from '@n3x/core/model/vm-data';
+import { isDisposable, isHostBound } from '@n3x/core/model/volume/vm-data';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { CommandFailure, Interrupted, reportOf } from '../../output/error-report.ts';
 import { freezesSoon, KILLED_FROZEN } from '../../output/frozen-text.ts';

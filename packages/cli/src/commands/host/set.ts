@@ -1,5 +1,5 @@
 /** The verbs that change settings of a host. */
-import type { HostRole } from '@n3x/core/model/host';
+import type { HostRole } from '@n3x/core/model/host/host';
 import type { Context } from '../../invocation/context.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseAnnotations } from '../../sdk/requests/annotations.ts';

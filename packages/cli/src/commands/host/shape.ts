@@ -1,6 +1,6 @@
 /** Shapes the traffic between a host and the other hosts. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { hostShapeText } from '@n3x/core/model/shaping-text';
+import { hostShapeText } from '@n3x/core/model/host/shaping-text';
 import { agree } from '../../invocation/consent.ts';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';

@@ -5,7 +5,7 @@ import type { Duplex } from 'node:stream';
 import type { ImageView } from '@n3x/core/api/image-routes';
 import type { RouteBodyInput } from '@n3x/core/api/routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { UPLOAD_UPGRADE } from '@n3x/core/model/image-names';
+import { UPLOAD_UPGRADE } from '@n3x/core/model/image/image-names';
 import type { Context } from '../../invocation/context.ts';
 import { Interrupted } from '../../output/error-report.ts';
 import { reasonOf } from '../../sdk/errors/file-error.ts';

@@ -3,9 +3,9 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { ImageView } from '@n3x/core/api/image-routes';
-import type { ImageSource } from '@n3x/core/model/image';
-import { type CatalogueEntry, IMAGE_CATALOGUE } from '@n3x/core/model/image-catalogue';
-import { localImageName } from '@n3x/core/model/image-names';
+import type { ImageSource } from '@n3x/core/model/image/image';
+import { type CatalogueEntry, IMAGE_CATALOGUE } from '@n3x/core/model/image/image-catalogue';
+import { localImageName } from '@n3x/core/model/image/image-names';
 import type { Context } from '../../invocation/context.ts';
 import { contentText, imageDetails, imageTable } from '../../output/image-text.ts';
 import { type Column, renderTable } from '../../output/table.ts';

@@ -3,7 +3,7 @@ import { realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { VARIABLES_BYTES } from '@n3x/core/model/boot-limits';
+import { VARIABLES_BYTES } from '@n3x/core/model/vm/boot-limits';
 import { reasonOf } from '../../sdk/errors/file-error.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { formatBytes } from '../../sdk/texts/memory.ts';

@@ -1,5 +1,5 @@
 /** A VM of another manager, as the readers describe it. The defaults of that manager are filled in. */
-import type { Boot } from '@n3x/core/model/boot';
+import type { Boot } from '@n3x/core/model/vm/boot';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 
 /** A disk, the UEFI variables or the state of a TPM. */

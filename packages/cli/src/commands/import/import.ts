@@ -1,7 +1,7 @@
 /** `vm import` for a VM of Proxmox, libvirt or Incus. */
 import { parse } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { vmNameSchema } from '@n3x/core/model/vm-name';
+import { vmNameSchema } from '@n3x/core/model/vm/vm-name';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { renderFields } from '../../output/table.ts';

@@ -1,9 +1,9 @@
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
-import { bootProblem } from '@n3x/core/model/boot-rules';
-import { networkSpecSchema } from '@n3x/core/model/network';
-import { inlineSourceSchema } from '@n3x/core/model/vm';
+import { networkSpecSchema } from '@n3x/core/model/network/network';
+import { bootProblem } from '@n3x/core/model/vm/boot-rules';
+import { inlineSourceSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { ByteReader } from './byte-reader.ts';
 import { findContents } from './contents.ts';

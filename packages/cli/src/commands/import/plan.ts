@@ -1,5 +1,8 @@
 /** Makes the spec for a VM of another manager, and records every difference. It does no I/O. */
-import { type Boot, bootSchema } from '@n3x/core/model/boot';
+
+import { macProblem, plainMac } from '@n3x/core/model/network/mac';
+import type { NetworkSpec } from '@n3x/core/model/network/network';
+import { type Boot, bootSchema } from '@n3x/core/model/vm/boot';
 import {
   DISK_BUSES,
   DISK_PORTS,
@@ -7,10 +10,8 @@ import {
   NIC_MODELS,
   SYSTEM_TIMEOUTS,
   TPM_VOLUME,
-} from '@n3x/core/model/boot-limits';
-import { macProblem, plainMac } from '@n3x/core/model/mac';
-import type { NetworkSpec } from '@n3x/core/model/network';
-import { INTERFACES_MAX, type VmSpecInput, VOLUMES_MAX, type Volume } from '@n3x/core/model/vm';
+} from '@n3x/core/model/vm/boot-limits';
+import { INTERFACES_MAX, type VmSpecInput, VOLUMES_MAX, type Volume } from '@n3x/core/model/vm/vm';
 import { type InterfaceInput, namesMac, parseInterface } from '../../sdk/requests/network.ts';
 import type { Content } from './contents.ts';
 import { annotationsOf, type Extras, labelsOf } from './extras.ts';

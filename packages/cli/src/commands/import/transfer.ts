@@ -5,8 +5,8 @@
 import { createHash, randomBytes } from 'node:crypto';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { localName, projectOf, qualifiedName } from '@n3x/core/model/vm-name';
-import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import { localName, projectOf, qualifiedName } from '@n3x/core/model/vm/vm-name';
+import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { CommandFailure, Interrupted } from '../../output/error-report.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';

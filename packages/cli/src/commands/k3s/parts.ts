@@ -3,9 +3,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { SetView } from '@n3x/core/api/set-routes';
-import { NAME_DOMAIN } from '@n3x/core/model/network-limits';
-import type { VmSpec } from '@n3x/core/model/vm';
-import { REPLICAS_MAX, rollbackTarget } from '@n3x/core/model/vm-set';
+import { NAME_DOMAIN } from '@n3x/core/model/network/network-limits';
+import { REPLICAS_MAX, rollbackTarget } from '@n3x/core/model/set/vm-set';
+import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseWholeNumber } from '../../sdk/requests/number.ts';
 import { nameInProject, vmNameIn } from '../../sdk/requests/project-name.ts';

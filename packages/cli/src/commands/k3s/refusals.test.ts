@@ -1,6 +1,6 @@
 /** Wrong input that n3xctl refuses before it asks the cluster. tests/hosts/k3s has the rest. */
 
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { runCli } from '../../testing/run-cli.ts';
 import { keepingK3s, withK3s } from './parts.ts';

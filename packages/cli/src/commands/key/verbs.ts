@@ -1,6 +1,6 @@
 /** The verbs of keys. */
 import { N3xError } from '@n3x/core/base/errors';
-import { grantText } from '@n3x/core/model/role';
+import { grantText } from '@n3x/core/model/user/role';
 import { parseInvitation } from '../../contexts/invitation.ts';
 import { keySecret } from '../../contexts/key-secret.ts';
 import type { Context } from '../../invocation/context.ts';

@@ -2,7 +2,7 @@
 import { hostname, userInfo } from 'node:os';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { LOCK_TTL_MS_RANGE } from '@n3x/core/model/lock-timing';
+import { LOCK_TTL_MS_RANGE } from '@n3x/core/model/lock/lock-timing';
 import { type Context, REQUEST_TIMEOUT_MS } from '../../invocation/context.ts';
 import { Deadline, pause } from '../../sdk/client/deadline.ts';
 import { ConnectionError } from '../../sdk/errors/connection-error.ts';

@@ -1,7 +1,7 @@
 /** `network acl`: the rules of a network, one at a time. */
 
-import { enforcedRules, type NetworkChanges } from '@n3x/core/model/network';
-import { ruleText } from '@n3x/core/model/network-rule';
+import { enforcedRules, type NetworkChanges } from '@n3x/core/model/network/network';
+import { ruleText } from '@n3x/core/model/network/network-rule';
 import type { Context } from '../../invocation/context.ts';
 import { defaultText, rulesTable } from '../../output/network-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';

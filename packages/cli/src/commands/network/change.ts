@@ -1,6 +1,6 @@
 /** What the verbs that change a network share. */
 import type { NetworkView } from '@n3x/core/api/network-schemas';
-import type { NetworkChanges } from '@n3x/core/model/network';
+import type { NetworkChanges } from '@n3x/core/model/network/network';
 import type { Context } from '../../invocation/context.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 

@@ -1,6 +1,6 @@
 /** `--add-dns`, `--remove-dns`, `--add-exclude` and `--remove-exclude` of `network set`. */
 
-import { formatRange, parseRange } from '@n3x/core/model/ip';
+import { formatRange, parseRange } from '@n3x/core/model/network/ip';
 import type { Context } from '../../invocation/context.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { printable } from '../../sdk/texts/printable.ts';

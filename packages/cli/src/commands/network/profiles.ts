@@ -1,6 +1,6 @@
 /** The verbs of link profiles. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { type OwnProfile, profileText, unknownProfileText } from '@n3x/core/model/link-profile';
+import { type OwnProfile, profileText, unknownProfileText } from '@n3x/core/model/host/link-profile';
 import type { Context } from '../../invocation/context.ts';
 import { type Column, renderTable } from '../../output/table.ts';
 import { type FigureFlags, linkFigures } from '../../sdk/requests/link-figures.ts';

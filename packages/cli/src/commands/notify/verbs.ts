@@ -1,6 +1,6 @@
 /** `notify create`, `list`, `test` and `delete`. */
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import { type ChannelSettings, channelSettingsSchema } from '@n3x/core/model/channel';
+import { type ChannelSettings, channelSettingsSchema } from '@n3x/core/model/channel/channel';
 import { nameSchema } from '@n3x/core/model/names';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';

@@ -1,7 +1,7 @@
 /** The verbs of policies. */
 import { parse } from 'node:path';
 import { nameSchema } from '@n3x/core/model/names';
-import type { Policy } from '@n3x/core/model/user';
+import type { Policy } from '@n3x/core/model/user/user';
 import type { Context } from '../../invocation/context.ts';
 import { type Column, renderTable } from '../../output/table.ts';
 import { formatAge } from '../../sdk/texts/age.ts';

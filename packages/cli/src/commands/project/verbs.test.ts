@@ -1,5 +1,5 @@
 import type { ProjectView } from '@n3x/core/api/project-routes';
-import { qualifiedName, vmNameSchema } from '@n3x/core/model/vm-name';
+import { qualifiedName, vmNameSchema } from '@n3x/core/model/vm/vm-name';
 import t from 'tap';
 import { nameInProject, readProject, vmNameIn } from '../../sdk/requests/project-name.ts';
 import { parseNewProject, parseProjectSettings } from '../../sdk/requests/project-settings.ts';

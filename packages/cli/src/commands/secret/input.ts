@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { addAbortSignal, type Readable } from 'node:stream';
 import { describeError } from '@n3x/core/base/errors';
-import { SECRET_BYTES_MAX } from '@n3x/core/model/secret-limits';
+import { SECRET_BYTES_MAX } from '@n3x/core/model/secret/secret-limits';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SecretView } from '@n3x/core/api/secret-routes';
 import type { SetView } from '@n3x/core/api/set-routes';
-import { sizeProblem } from '@n3x/core/model/secret-limits';
+import { sizeProblem } from '@n3x/core/model/secret/secret-limits';
 import type { Context } from '../../invocation/context.ts';
 import { hostsText, secretDetails, secretTable } from '../../output/secret-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';

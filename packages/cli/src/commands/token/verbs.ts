@@ -1,6 +1,6 @@
 /** The verbs of join tokens. */
 import type { TokenView } from '@n3x/core/api/schemas';
-import type { HostRole } from '@n3x/core/model/host';
+import type { HostRole } from '@n3x/core/model/host/host';
 import type { Context } from '../../invocation/context.ts';
 import { type Column, renderTable } from '../../output/table.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';

@@ -1,5 +1,5 @@
 /** `vm screen NAME`: the screen in the web page, or on a socket for a VNC viewer. */
-import { requireScreen } from '@n3x/core/model/screen';
+import { requireScreen } from '@n3x/core/model/vm/screen';
 import type { Context } from '../../invocation/context.ts';
 import { throwIfForbidden } from '../../verbs/permission.ts';
 import { openAt, type UiFlags } from './open.ts';

@@ -1,7 +1,7 @@
 /** `user link [USER]`: an invitation for a browser, as a link and as a QR code. */
 import type { Reach } from '@n3x/core/api/user-schemas';
 import { N3xError } from '@n3x/core/base/errors';
-import { type Grant, grantText } from '@n3x/core/model/role';
+import { type Grant, grantText } from '@n3x/core/model/user/role';
 import { keySecret } from '../../contexts/key-secret.ts';
 import type { Context } from '../../invocation/context.ts';
 import { qrCode } from '../../output/qr-code.ts';

@@ -1,6 +1,6 @@
 /** The verbs of roles and grants. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { grantText } from '@n3x/core/model/role';
+import { grantText } from '@n3x/core/model/user/role';
 import type { Context } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
 import { type Column, renderFields, renderTable } from '../../output/table.ts';

@@ -1,5 +1,5 @@
 /** The scope of a role. Only the command line decides it, because a default project is easy to forget. */
-import { type Grant, grantSchema } from '@n3x/core/model/role';
+import { type Grant, grantSchema } from '@n3x/core/model/user/role';
 import type { Context } from '../../invocation/context.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 

@@ -1,5 +1,5 @@
 /** The verbs of users. */
-import { type Grant, grantText } from '@n3x/core/model/role';
+import { type Grant, grantText } from '@n3x/core/model/user/role';
 import { encodeInvitation } from '../../contexts/invitation.ts';
 import { keySecret } from '../../contexts/key-secret.ts';
 import type { Context } from '../../invocation/context.ts';

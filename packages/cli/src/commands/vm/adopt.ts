@@ -3,8 +3,8 @@
 import type { FoundVmView } from '@n3x/core/api/adoption-routes';
 import type { VmChangeResponse } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
-import { parseAttribute } from '@n3x/core/model/flake-attribute';
-import { isInStore } from '@n3x/core/model/flake-refs';
+import { parseAttribute } from '@n3x/core/model/vm/flake-attribute';
+import { isInStore } from '@n3x/core/model/vm/flake-refs';
 import type { Context } from '../../invocation/context.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';

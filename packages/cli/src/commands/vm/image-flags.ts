@@ -6,7 +6,7 @@ import { basename, resolve } from 'node:path';
 import type { ImageView } from '@n3x/core/api/image-routes';
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { localImageName } from '@n3x/core/model/image-names';
+import { localImageName } from '@n3x/core/model/image/image-names';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { reasonOf } from '../../sdk/errors/file-error.ts';
@@ -74,7 +74,7 @@ export async function uploadFiles(
   { source }: VmView['spec'],
   files: ReadonlyMap<string, string>,
 ): Promise<void> {
-  const { bootProblem } = await import('@n3x/core/model/boot-rules');
+  const { bootProblem } = await import('@n3x/core/model/vm/boot-rules');
   const problem = source.kind === 'inline' ? bootProblem(source) : undefined;
   if (problem !== undefined) throw new UsageError(`VM ${vm}: ${problem}`);
   for (const [image, from] of files) {

@@ -1,5 +1,5 @@
 import { vmCreateRequestSchema } from '@n3x/core/api/schemas';
-import { EFI_VOLUME } from '@n3x/core/model/boot-limits';
+import { EFI_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import t, { type Test } from 'tap';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
 import { makeSet, makeVm } from '../../testing/objects.ts';

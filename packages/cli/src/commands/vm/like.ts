@@ -2,11 +2,11 @@
 
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { isMachineVolume } from '@n3x/core/model/boot-limits';
-import { clonedSpec } from '@n3x/core/model/clone-spec';
-import { placementSchema } from '@n3x/core/model/placement';
-import { localName, projectOf } from '@n3x/core/model/vm-name';
-import { SET_LABEL } from '@n3x/core/model/vm-set';
+import { placementSchema } from '@n3x/core/model/placement/placement';
+import { SET_LABEL } from '@n3x/core/model/set/vm-set';
+import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
+import { clonedSpec } from '@n3x/core/model/vm/clone-spec';
+import { localName, projectOf } from '@n3x/core/model/vm/vm-name';
 import type { Context } from '../../invocation/context.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';

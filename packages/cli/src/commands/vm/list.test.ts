@@ -1,7 +1,7 @@
 import type { GuestReport } from '@n3x/core/api/guest-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import type { Boot } from '@n3x/core/model/boot';
+import type { Boot } from '@n3x/core/model/vm/boot';
 import t from 'tap';
 import { parse } from 'yaml';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';

@@ -2,7 +2,7 @@ import type { GuestReport } from '@n3x/core/api/guest-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
-import { mayAnswer } from '@n3x/core/model/guest-agent';
+import { mayAnswer } from '@n3x/core/model/vm/guest-agent';
 import type { Context, StaleMark } from '../../invocation/context.ts';
 import { vmDetails } from '../../output/vm-text.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';

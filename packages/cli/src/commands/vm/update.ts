@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { FENCE_FIELDS } from '@n3x/core/model/pending';
+import { FENCE_FIELDS } from '@n3x/core/model/pending/pending';
 import type { Context } from '../../invocation/context.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';

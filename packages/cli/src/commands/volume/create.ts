@@ -2,8 +2,8 @@
 
 import type { RouteBodyInput } from '@n3x/core/api/routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import { ADDING_VOLUME, plugProblem, VOLUME_FAILED } from '@n3x/core/model/hot-plug';
-import { smallDiskNotes } from '@n3x/core/model/root-disk';
+import { ADDING_VOLUME, plugProblem, VOLUME_FAILED } from '@n3x/core/model/volume/hot-plug';
+import { smallDiskNotes } from '@n3x/core/model/volume/root-disk';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';

@@ -2,7 +2,7 @@
 import type { HostUsage } from '@n3x/core/api/usage-routes';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { isExcluded } from '@n3x/core/model/protection';
+import { isExcluded } from '@n3x/core/model/volume/protection';
 import type { Context } from '../../invocation/context.ts';
 import { type PoolRow, poolTable } from '../../output/pool-text.ts';
 import { planText, scheduleText } from '../../output/replica-text.ts';

@@ -2,7 +2,7 @@
 import type { HostEvent } from '@n3x/core/api/forecast-routes';
 import { type Question, RUNS_MAX, type Shaped, type WhatifAnswer, type WhatifRequest } from '@n3x/core/api/whatif';
 import { N3xError } from '@n3x/core/base/errors';
-import { unknownProfileText } from '@n3x/core/model/link-profile';
+import { unknownProfileText } from '@n3x/core/model/host/link-profile';
 import { nameSchema } from '@n3x/core/model/names';
 import type { Context } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';

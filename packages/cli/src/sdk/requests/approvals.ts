@@ -1,7 +1,7 @@
 /** The flakes, networks and images that `project set` approves or withdraws. */
 
-import { shownUrl } from '@n3x/core/model/image-names';
-import type { Approved } from '@n3x/core/model/project';
+import { shownUrl } from '@n3x/core/model/image/image-names';
+import type { Approved } from '@n3x/core/model/project/project';
 import { UsageError } from '../errors/usage-error.ts';
 import { absoluteFlake, type PathBase } from './flake-reference.ts';
 import { urlOf } from './image-source.ts';

@@ -1,4 +1,4 @@
-import { bootOf } from '@n3x/core/model/vm';
+import { bootOf } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { withKeptMacs } from './network.ts';

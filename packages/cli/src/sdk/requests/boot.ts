@@ -1,13 +1,13 @@
 /** The flags of an image-based VM, and the defaults that follow from them. */
 import type { ImageView } from '@n3x/core/api/image-routes';
+import { storedMib } from '@n3x/core/model/image/image-names';
 import {
   BOOT_DEVICES,
   isMachineVolume,
   PASSWORD_HASH,
   ROOT_VOLUME,
   SYSTEM_TIMEOUTS,
-} from '@n3x/core/model/boot-limits';
-import { storedMib } from '@n3x/core/model/image-names';
+} from '@n3x/core/model/vm/boot-limits';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseChoice } from './choices.ts';
 import type { Fields } from './flag-kinds.ts';

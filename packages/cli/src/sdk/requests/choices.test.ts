@@ -1,9 +1,9 @@
 import { asOfSchema } from '@n3x/core/api/placement-routes';
 import { eventKindSchema } from '@n3x/core/model/event';
-import { restartPolicySchema } from '@n3x/core/model/health';
-import { hostRoleSchema } from '@n3x/core/model/host';
-import { ROLE_NAMES } from '@n3x/core/model/role';
-import { hypervisorSchema, interfaceSchema, volumeSchema } from '@n3x/core/model/vm';
+import { hostRoleSchema } from '@n3x/core/model/host/host';
+import { ROLE_NAMES } from '@n3x/core/model/user/role';
+import { restartPolicySchema } from '@n3x/core/model/vm/health';
+import { hypervisorSchema, interfaceSchema, volumeSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import {
   EVENT_KINDS,

@@ -1,5 +1,5 @@
 import { nearest } from '@n3x/core/base/near-miss';
-import { formatAddress, parseAddress } from '@n3x/core/model/ip';
+import { formatAddress, parseAddress } from '@n3x/core/model/network/ip';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseChoice, STRATEGIES } from './choices.ts';
 import { parseDuration, parseSeconds } from './duration.ts';

@@ -1,6 +1,6 @@
 /** The flags of a drain. */
 import type { RouteBodyInput } from '@n3x/core/api/routes';
-import type { DrainMode } from '@n3x/core/model/drain';
+import type { DrainMode } from '@n3x/core/model/host/drain';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseSeconds } from './duration.ts';
 import { parseWholeNumber } from './number.ts';

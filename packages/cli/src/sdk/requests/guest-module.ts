@@ -2,7 +2,7 @@ import { basename, resolve } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { decodeText } from '@n3x/core/base/text-file';
 import { withoutSecrets } from '@n3x/core/base/url-secrets';
-import type { GuestModule } from '@n3x/core/model/vm';
+import type { GuestModule } from '@n3x/core/model/vm/vm';
 import { UsageError } from '../errors/usage-error.ts';
 import { type PathBase, parseFlake } from './flake-reference.ts';
 import { readSmallFile } from './small-file.ts';

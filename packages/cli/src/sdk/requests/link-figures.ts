@@ -1,5 +1,5 @@
 /** The figures of a link profile as users write them. */
-import { LINK_PROFILES, type LinkFigures } from '@n3x/core/model/link-profile';
+import { LINK_PROFILES, type LinkFigures } from '@n3x/core/model/host/link-profile';
 import { UsageError } from '../errors/usage-error.ts';
 
 /** Flags of `network profile create`. */

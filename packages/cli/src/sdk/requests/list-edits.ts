@@ -1,8 +1,8 @@
 /** `--add-NAME` and `--remove-NAME` of `vm update`. They change single items of the list that `--NAME` replaces. */
 import { assert } from '@n3x/core/base/assert';
-import { sshKeyIdentity } from '@n3x/core/model/ssh-key';
-import type { VmSpec } from '@n3x/core/model/vm';
-import { VM_LISTS, type VmList } from '@n3x/core/model/vm-lists';
+import { sshKeyIdentity } from '@n3x/core/model/user/ssh-key';
+import type { VmSpec } from '@n3x/core/model/vm/vm';
+import { VM_LISTS, type VmList } from '@n3x/core/model/vm/vm-lists';
 import { UsageError } from '../errors/usage-error.ts';
 import { printable } from '../texts/printable.ts';
 import type { Fields, VmFlag } from './flag-kinds.ts';

@@ -1,10 +1,10 @@
 /** The flags of `network create` and `network set` put together into the requests they mean. */
 import type { RouteBody } from '@n3x/core/api/routes';
-import { FAMILIES, type Family, parseRange } from '@n3x/core/model/ip';
 import { describeIssues } from '@n3x/core/model/issues';
-import type { NetworkChanges, NetworkLink } from '@n3x/core/model/network';
-import { MTU_RANGE, TAGGED_VLANS_MAX, VLAN_MAX, VXLAN_MAX } from '@n3x/core/model/network-limits';
-import { otherNetworkAdvice, sameNetworkAdvice } from '@n3x/core/model/ways-around';
+import { FAMILIES, type Family, parseRange } from '@n3x/core/model/network/ip';
+import type { NetworkChanges, NetworkLink } from '@n3x/core/model/network/network';
+import { MTU_RANGE, TAGGED_VLANS_MAX, VLAN_MAX, VXLAN_MAX } from '@n3x/core/model/network/network-limits';
+import { otherNetworkAdvice, sameNetworkAdvice } from '@n3x/core/model/vm/ways-around';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseSeconds } from './duration.ts';
 import { parseRules } from './network-rules.ts';
@@ -222,7 +222,7 @@ export async function networkChanges(name: string, flags: NetworkFlags): Promise
 
 /** Checks changes against the API's own schema. Throws `UsageError`. */
 export async function checkedChanges(changes: NetworkChanges): Promise<NetworkChanges> {
-  const { networkChangesSchema } = await import('@n3x/core/model/network');
+  const { networkChangesSchema } = await import('@n3x/core/model/network/network');
   const checked = networkChangesSchema.safeParse(changes);
   if (checked.success) return checked.data;
   const [issue] = describeIssues(checked.error, networkChangesSchema, changes);

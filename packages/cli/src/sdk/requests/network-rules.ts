@@ -1,6 +1,6 @@
 /** Reads rules: the connections that VMs may open on a network. */
 
-import type { GuestSelector, NetworkRule } from '@n3x/core/model/network-rule';
+import type { GuestSelector, NetworkRule } from '@n3x/core/model/network/network-rule';
 import { UsageError } from '../errors/usage-error.ts';
 import { parsePort } from './network.ts';
 import { DEFAULT_PROJECT, vmNameIn } from './project-name.ts';

@@ -1,8 +1,8 @@
-import { pairInterfaces } from '@n3x/core/model/interface-pairs';
-import { parseAddress } from '@n3x/core/model/ip';
-import { macProblem, plainMac } from '@n3x/core/model/mac';
-import type { VmSpecInput } from '@n3x/core/model/vm';
-import type { NetworkChoice } from '@n3x/core/model/vm-address';
+import { pairInterfaces } from '@n3x/core/model/network/interface-pairs';
+import { parseAddress } from '@n3x/core/model/network/ip';
+import { macProblem, plainMac } from '@n3x/core/model/network/mac';
+import type { NetworkChoice } from '@n3x/core/model/network/vm-address';
+import type { VmSpecInput } from '@n3x/core/model/vm/vm';
 import { UsageError } from '../errors/usage-error.ts';
 import { MACVTAP_MODES, parseChoice } from './choices.ts';
 import { parseWholeNumber } from './number.ts';

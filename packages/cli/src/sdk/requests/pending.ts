@@ -1,7 +1,7 @@
 /** The pending changes of a VM: their texts, and the requests that keep, apply or drop them. */
 import type { VmView } from '@n3x/core/api/schemas';
-import { FENCE_FIELDS, fieldWord, withFieldsOf } from '@n3x/core/model/pending';
-import type { VmSpec } from '@n3x/core/model/vm';
+import { FENCE_FIELDS, fieldWord, withFieldsOf } from '@n3x/core/model/pending/pending';
+import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { UsageError } from '../errors/usage-error.ts';
 import { presentTexts } from './vm-flag-texts.ts';
 import { VM_FLAGS } from './vm-flags.ts';

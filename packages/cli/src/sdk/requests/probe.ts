@@ -1,5 +1,5 @@
 import { withoutSecrets } from '@n3x/core/base/url-secrets';
-import type { VmSpecInput } from '@n3x/core/model/vm';
+import type { VmSpecInput } from '@n3x/core/model/vm/vm';
 import { UsageError } from '../errors/usage-error.ts';
 import { PROBE_FORMS } from './choices.ts';
 import { parsePort } from './network.ts';

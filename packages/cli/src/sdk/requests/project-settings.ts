@@ -1,6 +1,6 @@
 /** Settings of a project as they are written: `vcpu=8 memory=4G..16G strategy=least-available disk-`. */
 import { nearest } from '@n3x/core/base/near-miss';
-import type { QuotaChanges, QuotaResource, Quotas } from '@n3x/core/model/project';
+import type { QuotaChanges, QuotaResource, Quotas } from '@n3x/core/model/project/project';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseChoice, STRATEGIES } from './choices.ts';
 import { parseWholeNumber } from './number.ts';

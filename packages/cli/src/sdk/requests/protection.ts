@@ -1,7 +1,7 @@
 /** The settings of `volume set`. */
 import { nearest } from '@n3x/core/base/near-miss';
-import { INTERVAL_MIN_SECONDS, type ProtectionChanges, REPLICAS_MAX } from '@n3x/core/model/protection';
-import { parseRetention } from '@n3x/core/model/retention';
+import { parseRetention } from '@n3x/core/model/snapshot/retention';
+import { INTERVAL_MIN_SECONDS, type ProtectionChanges, REPLICAS_MAX } from '@n3x/core/model/volume/protection';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseSeconds } from './duration.ts';
 import { parseWholeNumber } from './number.ts';

@@ -1,8 +1,8 @@
 /** The flags of `rollout plan` and `rollout start` put together into the request they mean. */
 import type { RouteBodyInput } from '@n3x/core/api/routes';
 import { withoutSecrets } from '@n3x/core/base/url-secrets';
-import type { FollowSettings } from '@n3x/core/model/follow';
-import type { RolloutCheck } from '@n3x/core/model/rollout';
+import type { FollowSettings } from '@n3x/core/model/follow/follow';
+import type { RolloutCheck } from '@n3x/core/model/rollout/rollout';
 import { UsageError } from '../errors/usage-error.ts';
 import { OFFLINE_MODES, parseChoice } from './choices.ts';
 import { parseSeconds } from './duration.ts';

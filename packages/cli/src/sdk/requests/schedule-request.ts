@@ -1,7 +1,7 @@
 /** The flags of a backup schedule. */
 import type { RouteBodyInput } from '@n3x/core/api/routes';
 import { parseDurationMs } from '@n3x/core/model/duration';
-import { parseRetention, type Retention } from '@n3x/core/model/retention';
+import { parseRetention, type Retention } from '@n3x/core/model/snapshot/retention';
 import { plainTime } from '@n3x/core/model/spellings';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseLabels } from './labels.ts';

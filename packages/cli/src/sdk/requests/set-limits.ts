@@ -1,6 +1,6 @@
 /** Limits of an update of a set of VMs. */
 
-import type { OnFailure } from '@n3x/core/model/vm-set';
+import type { OnFailure } from '@n3x/core/model/set/vm-set';
 import { parseWholeNumber } from './number.ts';
 
 export interface SetFlags {

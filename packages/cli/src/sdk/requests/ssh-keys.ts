@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { decodeLoosely } from '@n3x/core/base/text-file';
-import { containsSshKey, parseSshKey, SSH_KEYS_MAX, sshKeysIn } from '@n3x/core/model/ssh-key';
+import { containsSshKey, parseSshKey, SSH_KEYS_MAX, sshKeysIn } from '@n3x/core/model/user/ssh-key';
 import { UsageError } from '../errors/usage-error.ts';
 import type { PathBase } from './flake-reference.ts';
 import { readSmallFile } from './small-file.ts';

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { withoutSecrets } from '@n3x/core/base/url-secrets';
-import { USER_DATA_MAX } from '@n3x/core/model/boot-limits';
+import { USER_DATA_MAX } from '@n3x/core/model/vm/boot-limits';
 import { reasonOf } from '../errors/file-error.ts';
 import { UsageError } from '../errors/usage-error.ts';
 import type { PathBase } from './flake-reference.ts';

@@ -1,4 +1,4 @@
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { changedSpec } from './vm-change.ts';
 

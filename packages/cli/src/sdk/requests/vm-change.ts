@@ -1,9 +1,9 @@
 /** The flags of `vm update`, applied to an existing spec. */
 
 import { N3xError } from '@n3x/core/base/errors';
-import { parseAttribute } from '@n3x/core/model/flake-attribute';
 import { formatSizeMib } from '@n3x/core/model/quantity';
-import { otherKindText } from '@n3x/core/model/ways-around';
+import { parseAttribute } from '@n3x/core/model/vm/flake-attribute';
+import { otherKindText } from '@n3x/core/model/vm/ways-around';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseAnnotations } from './annotations.ts';
 import { changedDisks } from './boot.ts';
@@ -176,7 +176,7 @@ export function changedSpec(spec: Spec, name: string, given: VmFlags, base: Path
  * VM keeps it when those change, and the user need not know about it. Returns the setting to add, if any.
  */
 export async function keptFailover(before: Spec, spec: Spec): Promise<Pick<Spec, 'failover'>> {
-  const { failoverWord, vmFailover } = await import('@n3x/core/model/vm');
+  const { failoverWord, vmFailover } = await import('@n3x/core/model/vm/vm');
   return before.failover !== undefined || spec.failover !== undefined || vmFailover(spec) === vmFailover(before)
     ? {}
     : { failover: failoverWord(before) };

@@ -1,4 +1,4 @@
-import type { VmSpec } from '@n3x/core/model/vm';
+import type { VmSpec } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { changedSpec } from './vm-change.ts';
 import { presentTexts } from './vm-flag-texts.ts';

@@ -1,8 +1,9 @@
 /** The way back from a spec to its flags, so that a form can show what a VM has, and repeat the rest of a list. */
-import type { Probe } from '@n3x/core/model/health';
+
+import type { NetworkChoice } from '@n3x/core/model/network/vm-address';
 import { formatSizeMib } from '@n3x/core/model/quantity';
-import type { Forward, Interface, VmSpec, Volume } from '@n3x/core/model/vm';
-import type { NetworkChoice } from '@n3x/core/model/vm-address';
+import type { Probe } from '@n3x/core/model/vm/health';
+import type { Forward, Interface, VmSpec, Volume } from '@n3x/core/model/vm/vm';
 import type { VmFlag } from './flag-kinds.ts';
 
 const joined = (...parts: readonly (string | false | undefined)[]) => parts.filter(Boolean).join(',');

@@ -1,6 +1,6 @@
 /** Every flag of a VM: its help, its place in a spec, its parser, and the word that removes it. A new flag is one row. */
-import { DISK_BUSES, FIRMWARES, GUEST_SYSTEMS, NIC_MODELS } from '@n3x/core/model/boot-limits';
-import { DISK_CACHES, FIRST_HARDWARE, NET_QUEUES_MAX, NEWEST_HARDWARE } from '@n3x/core/model/hardware-revision';
+import { DISK_BUSES, FIRMWARES, GUEST_SYSTEMS, NIC_MODELS } from '@n3x/core/model/vm/boot-limits';
+import { DISK_CACHES, FIRST_HARDWARE, NET_QUEUES_MAX, NEWEST_HARDWARE } from '@n3x/core/model/vm/hardware-revision';
 import { parseBootOrder, parsePasswordHash } from './boot.ts';
 import {
   FAILOVER_MODES,

@@ -2,7 +2,7 @@
 
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import type { VmVolume } from '@n3x/core/model/volume';
+import type { VmVolume } from '@n3x/core/model/volume/volume';
 import { ConnectionError } from '../errors/connection-error.ts';
 import { UsageError } from '../errors/usage-error.ts';
 import { withBoot } from './boot.ts';
@@ -164,7 +164,7 @@ export function flagOf(path: readonly PropertyKey[]): string {
 /** A spec checked as the API will check it, with its defaults. Throws `UsageError` that names the flag or field. */
 export async function checkedSpec(written: unknown): Promise<VmView['spec']> {
   const [{ vmSpecSchema }, { describeIssues }, { normalizedSpec }] = await Promise.all([
-    import('@n3x/core/model/vm'),
+    import('@n3x/core/model/vm/vm'),
     import('@n3x/core/model/issues'),
     import('@n3x/core/api/normalize'),
   ]);

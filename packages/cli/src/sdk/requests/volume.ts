@@ -1,8 +1,8 @@
-import { DISK_BUSES, ROOT_VOLUME } from '@n3x/core/model/boot-limits';
-import { DISK_RATE_MAX } from '@n3x/core/model/hardware-revision';
 import { formatSizeMib, parseSizeMib } from '@n3x/core/model/quantity';
-import { DISK_MIB_MIN } from '@n3x/core/model/root-disk';
-import type { VmSpecInput } from '@n3x/core/model/vm';
+import { DISK_BUSES, ROOT_VOLUME } from '@n3x/core/model/vm/boot-limits';
+import { DISK_RATE_MAX } from '@n3x/core/model/vm/hardware-revision';
+import type { VmSpecInput } from '@n3x/core/model/vm/vm';
+import { DISK_MIB_MIN } from '@n3x/core/model/volume/root-disk';
 import { UsageError } from '../errors/usage-error.ts';
 import { FILE_SYSTEMS, parseChoice } from './choices.ts';
 

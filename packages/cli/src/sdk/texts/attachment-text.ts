@@ -1,7 +1,7 @@
 /** The network cards and the forwarded ports of a VM, for people who know no flags. */
 import type { VmView } from '@n3x/core/api/schemas';
-import { addressTexts } from '@n3x/core/model/allocated-texts';
-import type { Forward, Interface } from '@n3x/core/model/vm';
+import { addressTexts } from '@n3x/core/model/network/allocated-texts';
+import type { Forward, Interface } from '@n3x/core/model/vm/vm';
 
 /** The name of user networking in lists. */
 export const USER_NETWORK = 'User networking with NAT';

@@ -1,5 +1,5 @@
 /** Reads lines of the audit log, and describes its gaps. The content comes from users and other hosts, so it is not trusted. */
-import type { AuditGap } from '@n3x/core/model/audit';
+import type { AuditGap } from '@n3x/core/model/user/audit';
 
 const GAP_REASONS: Readonly<Record<AuditGap['reason'], string>> = {
   start: 'its audit log began later',

@@ -1,7 +1,7 @@
 /** Backup schedules and jobs in a few words. */
 import type { BackupView, JobView, ScheduleView } from '@n3x/core/api/vm-backup-routes';
-import type { Standing } from '@n3x/core/model/backup-follow-ups';
-import { isAhead } from '@n3x/core/model/copies';
+import type { Standing } from '@n3x/core/model/backup/backup-follow-ups';
+import { isAhead } from '@n3x/core/model/volume/copies';
 import { formatAge, formatSpan } from './age.ts';
 import { formatBytes } from './memory.ts';
 

@@ -1,9 +1,9 @@
 /** What a guest that is described by flags has, and the way into it. */
 
 import type { VmView } from '@n3x/core/api/schemas';
-import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import type { NoteCode } from '@n3x/core/model/note';
-import { keysText } from '@n3x/core/model/ssh-key';
+import { keysText } from '@n3x/core/model/user/ssh-key';
+import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import { isImported } from './machine-text.ts';
 import { formatMemory } from './memory.ts';
 import { printable } from './printable.ts';

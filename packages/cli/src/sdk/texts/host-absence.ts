@@ -1,6 +1,6 @@
 /** Why a host is away or about to go, for n3xctl and the web page. */
 import type { HostView } from '@n3x/core/api/schemas';
-import { TROUBLE_TEXT } from '@n3x/core/model/host-trouble-text';
+import { TROUBLE_TEXT } from '@n3x/core/model/host/host-trouble-text';
 
 const TROUBLE_WORDS = { disk: 'slow disk', link: 'bad link', load: 'overloaded' } as const;
 

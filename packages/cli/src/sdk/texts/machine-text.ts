@@ -1,7 +1,7 @@
 /** The machine of a VM in words. The web page shows them too. */
 import type { VmView } from '@n3x/core/api/schemas';
-import type { Boot } from '@n3x/core/model/boot';
-import { hardwareOf, NEWEST_HARDWARE } from '@n3x/core/model/hardware-revision';
+import type { Boot } from '@n3x/core/model/vm/boot';
+import { hardwareOf, NEWEST_HARDWARE } from '@n3x/core/model/vm/hardware-revision';
 
 /** The name of each firmware. */
 export const FIRMWARE_NAMES = { bios: 'BIOS', uefi: 'UEFI', secure: 'UEFI with Secure Boot' } as const;

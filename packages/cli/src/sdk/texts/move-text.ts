@@ -1,7 +1,7 @@
 /** The moves of a VM, in words. The web page uses it too, so a terminal's caller must make them printable. */
 
 import type { VmView } from '@n3x/core/api/schemas';
-import { liveText } from '@n3x/core/model/live-text';
+import { liveText } from '@n3x/core/model/move/live-text';
 
 /** How its current move goes. */
 export function moveText({ moving }: VmView): string | undefined {

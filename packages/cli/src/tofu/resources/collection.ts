@@ -6,7 +6,7 @@ import type { Declaration, Planned, PlanView } from '@n3x/core/api/collection-ro
 import { assert } from '@n3x/core/base/assert';
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { projectOf, qualifiedName } from '@n3x/core/model/vm-name';
+import { projectOf, qualifiedName } from '@n3x/core/model/vm/vm-name';
 import { pause } from '../../sdk/client/deadline.ts';
 import { isTransient } from '../../wait/poll.ts';
 import type { Cluster } from './cluster.ts';

@@ -2,8 +2,8 @@
 
 import type { PlanView } from '@n3x/core/api/collection-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { type Power, vmVolumes } from '@n3x/core/model/vm';
-import { leavesDataBehind } from '@n3x/core/model/vm-data';
+import { type Power, vmVolumes } from '@n3x/core/model/vm/vm';
+import { leavesDataBehind } from '@n3x/core/model/volume/vm-data';
 import { z } from 'zod';
 import { waitForCollection } from '../../wait/collection-wait.ts';
 import { IN_PROJECT, type Resource, type Task, type Written } from './resource.ts';

@@ -1,5 +1,5 @@
 /** `n3x_image`. */
-import { shownSource } from '@n3x/core/model/image';
+import { shownSource } from '@n3x/core/model/image/image';
 import type { z } from 'zod';
 import { waitForImage } from '../../wait/image-wait.ts';
 import { WrongAttribute } from '../values/check.ts';

@@ -1,5 +1,5 @@
 /** `n3x_network`. */
-import { completed, mtuOf, type NetworkSpec } from '@n3x/core/model/network';
+import { completed, mtuOf, type NetworkSpec } from '@n3x/core/model/network/network';
 import { z } from 'zod';
 import { described } from './collection.ts';
 import { DECLARED, declared } from './declared.ts';

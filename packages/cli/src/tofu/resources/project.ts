@@ -1,5 +1,5 @@
 /** `n3x_project`. */
-import { DEFAULT_PROJECT } from '@n3x/core/model/vm-name';
+import { DEFAULT_PROJECT } from '@n3x/core/model/vm/vm-name';
 import type { z } from 'zod';
 import { described } from './collection.ts';
 import { DECLARED, declared } from './declared.ts';

@@ -2,7 +2,7 @@
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { nameSchema } from '@n3x/core/model/names';
 import type { WithNotes } from '@n3x/core/model/note';
-import { DEFAULT_PROJECT, localName, projectNameSchema, projectOf, qualifiedName } from '@n3x/core/model/vm-name';
+import { DEFAULT_PROJECT, localName, projectNameSchema, projectOf, qualifiedName } from '@n3x/core/model/vm/vm-name';
 import type { z } from 'zod';
 import type { Values } from '../values/paths.ts';
 import type { Cluster } from './cluster.ts';

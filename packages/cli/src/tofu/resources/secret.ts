@@ -1,7 +1,7 @@
 /** `n3x_secret`. The provider never reads a value from the cluster, and stores nothing that derives from one. */
 import { SECRET_ROUTES, type SecretView } from '@n3x/core/api/secret-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { secretHostsSchema } from '@n3x/core/model/secret';
+import { secretHostsSchema } from '@n3x/core/model/secret/secret';
 import { z } from 'zod';
 import { WrongAttribute } from '../values/check.ts';
 import { alike } from '../values/drift.ts';

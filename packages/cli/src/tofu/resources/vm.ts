@@ -2,9 +2,9 @@
 import type { Declaration } from '@n3x/core/api/collection-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { allocatedTexts } from '@n3x/core/model/allocated-texts';
-import { mapVolumes, type Volume } from '@n3x/core/model/vm';
-import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import { allocatedTexts } from '@n3x/core/model/network/allocated-texts';
+import { mapVolumes, type Volume } from '@n3x/core/model/vm/vm';
+import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import { z } from 'zod';
 import { DECLARED, declared, findInProject } from './declared.ts';
 import { checkDelete, deleteGuests, FIXED_PARTS, neededParts, OF_GUESTS, waitForGuests } from './guests.ts';

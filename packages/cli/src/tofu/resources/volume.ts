@@ -2,8 +2,8 @@
 import { VOLUME_ROUTES, type VolumeView } from '@n3x/core/api/volume-routes';
 import { assert } from '@n3x/core/base/assert';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { projectOf } from '@n3x/core/model/vm-name';
-import { DEFAULT_POOL, lineOf } from '@n3x/core/model/volume';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
+import { DEFAULT_POOL, lineOf } from '@n3x/core/model/volume/volume';
 import { z } from 'zod';
 import { waitForVolumeWork } from '../../wait/volume-wait.ts';
 import { existsAlready, IN_PROJECT, type Resource, showNotes, type Task, type Written } from './resource.ts';

@@ -6,8 +6,8 @@ import { hasRested } from '../../machine/backup/retries.ts';
 import { BACKUPS_MAX, isBetweenSlices, isLarge, jobInTheWay } from '../../machine/backup/turns.ts';
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { BackupJob } from '../../model/backup-job.ts';
-import type { BackupSchedule } from '../../model/backup-schedule.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
+import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
 
 /** Maximum number of exports and imports of one host at a time. */
 const FILES_MAX = 4;

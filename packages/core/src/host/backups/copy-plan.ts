@@ -1,8 +1,8 @@
 /** Chooses the snapshots that a schedule copies to its second target. */
 import { isOwn, keptBy, madeBy, newestFirst } from '../../machine/backup/stored.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { BackupSchedule } from '../../model/backup-schedule.ts';
-import { idsOf, type Listing, type SavedState, type Stored } from '../../model/stored-backup.ts';
+import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
+import { idsOf, type Listing, type SavedState, type Stored } from '../../model/backup/stored-backup.ts';
 
 /** Ids in the first target. */
 export interface Missing {

@@ -1,5 +1,5 @@
 /** How far a job is, and how long it still needs. */
-import type { Cursor, Progress } from '../../model/backup-job.ts';
+import type { Cursor, Progress } from '../../model/backup/backup-job.ts';
 import type { BackupAction } from '../../ports/backups.ts';
 
 /** The speed is that of the last one to two such times, in ms. An attempt first passes quickly over what is done. */

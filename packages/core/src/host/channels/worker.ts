@@ -1,7 +1,7 @@
 /** The worker that sends the messages which the leader has given to this host. */
 import type { ClusterState } from '../../machine/state/state.ts';
 import { clip } from '../../machine/state/transaction.ts';
-import { NOTICE_TEXT_MAX, noticesOf } from '../../model/channel.ts';
+import { NOTICE_TEXT_MAX, noticesOf } from '../../model/channel/channel.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import type { NotifyAction } from '../../ports/notify.ts';
 import { type Schedule, type Turn, Worker } from '../worker.ts';

@@ -9,7 +9,7 @@ import { isReplaceable, keyProblem, nextOf } from '../../machine/follow/next.ts'
 import { inForce } from '../../machine/in-force.ts';
 import { same } from '../../machine/state/difference.ts';
 import { clip } from '../../machine/state/transaction.ts';
-import { shortCommit } from '../../model/branch.ts';
+import { shortCommit } from '../../model/follow/branch.ts';
 import {
   type Changing,
   FOLLOW_TEXT_MAX,
@@ -18,8 +18,8 @@ import {
   hasBegun,
   isChanging,
   UNATTENDED_SINCE,
-} from '../../model/follow.ts';
-import { isWithin, nextOpening } from '../../model/window.ts';
+} from '../../model/follow/follow.ts';
+import { isWithin, nextOpening } from '../../model/follow/window.ts';
 import type { FetchedHead, FollowAction, FollowOutcome } from '../../ports/follow.ts';
 import type { WholeTurn } from '../worker.ts';
 import { afterRequest, headRefusal, refusal, setbackOf } from './judge.ts';

@@ -2,8 +2,8 @@
 import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
 import { type FollowControl, waitSchema } from '../../machine/follow/commands.ts';
 import { clip } from '../../machine/state/transaction.ts';
-import { shortCommit } from '../../model/branch.ts';
-import { FOLLOW_TEXT_MAX, type Follow, type NamedCommit, type Outcome } from '../../model/follow.ts';
+import { shortCommit } from '../../model/follow/branch.ts';
+import { FOLLOW_TEXT_MAX, type Follow, type NamedCommit, type Outcome } from '../../model/follow/follow.ts';
 import type { FetchedHead, FollowOutcome } from '../../ports/follow.ts';
 
 /** Refusals that say nothing about the commit. A VM that is changing hosts, for example, is a conflict. */

@@ -1,8 +1,8 @@
 import t from 'tap';
 import { isReplaceable } from '../../machine/follow/next.ts';
 import { sampleSystem } from '../../machine/sample-rollout.ts';
-import type { FollowSettings } from '../../model/follow.ts';
-import { SWITCHING } from '../../model/switching.ts';
+import type { FollowSettings } from '../../model/follow/follow.ts';
+import { SWITCHING } from '../../model/follow/switching.ts';
 import { rollbackNotes } from '../../notes/vm-change.ts';
 import { BROKEN_MIB, declaredVm, FollowCluster, MONDAY_MS, UNBUILDABLE_MIB } from './test-cluster.ts';
 

@@ -2,7 +2,7 @@ import t from 'tap';
 import { nextOf } from '../../machine/follow/next.ts';
 import { sampleSpec } from '../../machine/sample.ts';
 import { sampleRolloutSpec } from '../../machine/sample-rollout.ts';
-import { type FollowSettings, isChanging } from '../../model/follow.ts';
+import { type FollowSettings, isChanging } from '../../model/follow/follow.ts';
 import { BROKEN_MIB, declaredVm, FollowCluster, HALTING_MIB, MONDAY_MS } from './test-cluster.ts';
 
 const name = 'infra';

@@ -1,6 +1,6 @@
 /** The worker of follows. The leader moves them on, and every host reports if it runs another system than it got from one. */
 import type { ClusterState } from '../../machine/state/state.ts';
-import { type Follow, hasBegun } from '../../model/follow.ts';
+import { type Follow, hasBegun } from '../../model/follow/follow.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import type { FollowAction } from '../../ports/follow.ts';
 import { type Schedule, type WholeTurn, Worker } from '../worker.ts';

@@ -18,9 +18,9 @@ import {
   type ImageProgress,
   imageIndex,
   imageState,
-} from '../../model/image.ts';
-import { poolCapacity, poolNames } from '../../model/pool.ts';
-import { projectOf } from '../../model/vm-name.ts';
+} from '../../model/image/image.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
+import { poolCapacity, poolNames } from '../../model/volume/pool.ts';
 import type { ImageAction, ObservedImage } from '../../ports/images.ts';
 import type { ActionFailure } from '../attempts.ts';
 import { isLostOrUnapplied } from '../lost-future.ts';

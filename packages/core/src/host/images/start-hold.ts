@@ -4,13 +4,13 @@ import { poolFor, sourcesOf } from '../../machine/image/places.ts';
 import { imageOf, mirroredText, mismatchOf, troubleOf } from '../../machine/image/uses.ts';
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { copyOn, type Image, type ImageCopy, imageNameFor } from '../../model/image.ts';
-import { type ImageUse, startImages } from '../../model/image-uses.ts';
-import { poolEngine } from '../../model/mirror.ts';
+import { copyOn, type Image, type ImageCopy, imageNameFor } from '../../model/image/image.ts';
+import { type ImageUse, startImages } from '../../model/image/image-uses.ts';
+import { poolEngine } from '../../model/mirror/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import type { Vm } from '../../model/vm.ts';
-import { bootOf } from '../../model/vm-source.ts';
-import { DEFAULT_POOL } from '../../model/volume.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { bootOf } from '../../model/vm/vm-source.ts';
+import { DEFAULT_POOL } from '../../model/volume/volume.ts';
 import type { VolumeHold } from '../volumes/start-hold.ts';
 
 function idOn(image: Image | undefined, use: ImageUse, hostId: number): string | undefined {

@@ -1,6 +1,6 @@
 /** The worker for a host's images. */
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { ImageProgress } from '../../model/image.ts';
+import type { ImageProgress } from '../../model/image/image.ts';
 import type { DriverOutcome } from '../../ports/driver.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import type { ImageAction, ObservedImage } from '../../ports/images.ts';

@@ -2,7 +2,7 @@
 import t from 'tap';
 import type { CommandResult } from '../../machine/command-result.ts';
 import { MirrorLab, there } from '../../machine/mirror/test-cluster.ts';
-import { drbdImageMib } from '../../model/mirror.ts';
+import { drbdImageMib } from '../../model/mirror/mirror.ts';
 import type { ObservedDrbd } from '../../ports/mirrors.ts';
 
 const said = (result: CommandResult) => (result.ok ? 'accepted' : result.error.message);

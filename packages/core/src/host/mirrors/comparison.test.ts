@@ -2,7 +2,7 @@
 import t from 'tap';
 import { MirrorLab, there } from '../../machine/mirror/test-cluster.ts';
 import { warningsOf } from '../../machine/warning/warnings.ts';
-import { COMPARE_MS } from '../../model/mirror.ts';
+import { COMPARE_MS } from '../../model/mirror/mirror.ts';
 import type { MirrorAction, ObservedDrbd } from '../../ports/mirrors.ts';
 import { ComparedPart } from './comparison.ts';
 

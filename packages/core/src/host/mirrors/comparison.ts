@@ -4,7 +4,7 @@
  */
 import { awaitsContent } from '../../machine/mirror/awaited.ts';
 import type { Mirrored } from '../../machine/mirror/mirrored.ts';
-import { COMPARE_MS, type Mirror } from '../../model/mirror.ts';
+import { COMPARE_MS, type Mirror } from '../../model/mirror/mirror.ts';
 import type { MirrorAction, ObservedMirror } from '../../ports/mirrors.ts';
 import type { ObservedMirrors } from './content-step.ts';
 import type { MirrorStep } from './step.ts';

@@ -1,7 +1,7 @@
 /** The growth of a mirror. Both hosts of DRBD enlarge their images, and then the owner grows the device. Pure. */
 import type { Mirrored } from '../../machine/mirror/mirrored.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { drbdImageMib } from '../../model/mirror.ts';
+import { drbdImageMib } from '../../model/mirror/mirror.ts';
 import type { ObservedMirror } from '../../ports/mirrors.ts';
 import { hasSmallerPending } from '../volumes/changes.ts';
 import { isRecorded, type MirrorStep } from './step.ts';

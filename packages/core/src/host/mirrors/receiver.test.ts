@@ -2,8 +2,8 @@
 import t from 'tap';
 import { clientOf, MirrorLab, there } from '../../machine/mirror/test-cluster.ts';
 import { RUNNER } from '../../machine/move/test-live.ts';
-import type { MirrorEngine } from '../../model/mirror.ts';
-import { moveOf } from '../../model/move.ts';
+import type { MirrorEngine } from '../../model/mirror/mirror.ts';
+import { moveOf } from '../../model/move/move.ts';
 import type { ObservedDrbd } from '../../ports/mirrors.ts';
 
 /** `db` streams from n1 to n2. */

@@ -1,7 +1,7 @@
 /** The target of a live migration opens the VM's mirrors beside their owner. Its process writes nothing before the hand-over. */
 import { incomingEpoch, type Mirrored, mirrored } from '../../machine/mirror/mirrored.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import type { MirrorWork, ObservedMirror } from '../../ports/mirrors.ts';
 import type { MirrorStep } from './step.ts';
 

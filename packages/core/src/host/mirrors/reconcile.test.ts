@@ -1,7 +1,7 @@
 /** What a host does about mirrors after another one, or a disk, was away. */
 import t from 'tap';
 import { MirrorLab, there } from '../../machine/mirror/test-cluster.ts';
-import { mirrorName } from '../../model/mirror.ts';
+import { mirrorName } from '../../model/mirror/mirror.ts';
 import type { ObservedDrbd } from '../../ports/mirrors.ts';
 import { mirrorHold } from './start-hold.ts';
 

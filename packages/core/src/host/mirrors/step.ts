@@ -2,7 +2,7 @@
 import type { Command } from '../../machine/command.ts';
 import type { MirrorCommand } from '../../machine/mirror/commands.ts';
 import type { Mirrored } from '../../machine/mirror/mirrored.ts';
-import { formerEpoch } from '../../model/frozen.ts';
+import { formerEpoch } from '../../model/vm/frozen.ts';
 import type { MirrorWork, ObservedMirror } from '../../ports/mirrors.ts';
 
 /** A command that the reconciler of mirrors proposes. */

@@ -4,9 +4,9 @@ import type { NetbootCommand } from '../../machine/netboot/commands.ts';
 import { installersOf, isDiscovering, type Serving, servingOf } from '../../machine/netboot/images.ts';
 import { dueTrial } from '../../machine/netboot/trials.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { bootImageName } from '../../model/boot-image.ts';
-import type { Host } from '../../model/host.ts';
+import type { Host } from '../../model/host/host.ts';
 import type { NixSystem } from '../../model/names.ts';
+import { bootImageName } from '../../model/netboot/boot-image.ts';
 
 /** The answer by one server's own state, which needs no quorum. */
 export type BootChoice =

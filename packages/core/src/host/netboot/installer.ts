@@ -5,7 +5,7 @@
 
 import { chooseDisks, wipes } from '../../machine/netboot/disks.ts';
 import { clip } from '../../machine/state/transaction.ts';
-import type { BareMachine } from '../../model/hardware.ts';
+import type { BareMachine } from '../../model/host/hardware.ts';
 import type { InstallerAnswer, InstallerReport, InstallOrder } from './messages.ts';
 
 type Grant = NonNullable<InstallerAnswer['grant']>;

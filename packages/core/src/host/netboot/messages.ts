@@ -4,9 +4,9 @@ import { z } from 'zod';
 import type { NetbootCommand } from '../../machine/netboot/commands.ts';
 import { installHold, installOfPeer } from '../../machine/netboot/install.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { Token } from '../../model/cluster.ts';
-import { bareMachineSchema } from '../../model/hardware.ts';
-import { builtInstallSchema, installSchema, isInstalling } from '../../model/install.ts';
+import type { Token } from '../../model/cluster/cluster.ts';
+import { bareMachineSchema } from '../../model/host/hardware.ts';
+import { builtInstallSchema, installSchema, isInstalling } from '../../model/netboot/install.ts';
 
 /** The report of an installer. Its connection proves its key. */
 export const installerReportSchema = z.object({

@@ -4,8 +4,8 @@ import { mayBeGuest } from '../../machine/network/bridged.ts';
 import type { NetworkCommand } from '../../machine/network/commands.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { Vm } from '../../model/vm.ts';
-import type { SeenAddress } from '../../model/vm-address.ts';
+import type { SeenAddress } from '../../model/network/vm-address.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { ObservedNetwork } from '../../ports/networks.ts';
 import { connected } from './connected.ts';
 

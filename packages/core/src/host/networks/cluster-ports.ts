@@ -3,8 +3,8 @@ import { claimText, isOwnPort, type PortClaim, portClaims, setClaims } from '../
 import { backends } from '../../machine/set/backends.ts';
 import { membersOf } from '../../machine/set/set.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { parseAddress } from '../../model/ip.ts';
-import { forwardsItself, type Vm } from '../../model/vm.ts';
+import { parseAddress } from '../../model/network/ip.ts';
+import { forwardsItself, type Vm } from '../../model/vm/vm.ts';
 import type { ClusterPort } from '../../ports/networks.ts';
 import { addressOf, publishedAddress } from './connected.ts';
 

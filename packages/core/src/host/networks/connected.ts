@@ -1,11 +1,11 @@
 /** Where hosts and the interfaces of VMs can be reached. */
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { Host } from '../../model/host.ts';
-import { type Family, parseAddress } from '../../model/ip.ts';
-import { findProfile, type OwnProfile, type Shape } from '../../model/link-profile.ts';
-import type { Network } from '../../model/network.ts';
-import type { Vm } from '../../model/vm.ts';
-import type { AllocatedAddress } from '../../model/vm-address.ts';
+import type { Host } from '../../model/host/host.ts';
+import { findProfile, type OwnProfile, type Shape } from '../../model/host/link-profile.ts';
+import { type Family, parseAddress } from '../../model/network/ip.ts';
+import type { Network } from '../../model/network/network.ts';
+import type { AllocatedAddress } from '../../model/network/vm-address.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 
 /** The first address of a host by which others can reach it. */
 export function addressOf({ addresses }: Host, family: Family): string | undefined {

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { SampleCluster } from '../../machine/sample.ts';
-import { type NetworkChanges, networkSpecSchema } from '../../model/network.ts';
-import type { NetworkRule } from '../../model/network-rule.ts';
+import { type NetworkChanges, networkSpecSchema } from '../../model/network/network.ts';
+import type { NetworkRule } from '../../model/network/network-rule.ts';
 import { NO_NETWORKS } from '../../ports/networks.ts';
 import { hostNetworks, networkHold } from './host-networks.ts';
 

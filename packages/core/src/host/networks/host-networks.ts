@@ -1,11 +1,11 @@
 /** The networks that a host must have, and whether a VM may start on them. */
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { Host } from '../../model/host.ts';
-import { FAMILIES, type Family } from '../../model/ip.ts';
-import { moveOf } from '../../model/move.ts';
-import { carrierOf, enforcedRules, mtuOf, type Network } from '../../model/network.ts';
-import { fits, type GuestSelector, isEverybody, type NetworkRule } from '../../model/network-rule.ts';
-import { forwardsItself, type Vm } from '../../model/vm.ts';
+import type { Host } from '../../model/host/host.ts';
+import { moveOf } from '../../model/move/move.ts';
+import { FAMILIES, type Family } from '../../model/network/ip.ts';
+import { carrierOf, enforcedRules, mtuOf, type Network } from '../../model/network/network.ts';
+import { fits, type GuestSelector, isEverybody, type NetworkRule } from '../../model/network/network-rule.ts';
+import { forwardsItself, type Vm } from '../../model/vm/vm.ts';
 import {
   type AllowedTraffic,
   type GuestLink,

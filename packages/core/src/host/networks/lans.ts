@@ -1,10 +1,10 @@
 /** The networks on a host's own bridges. */
 import type { ClusterState } from '../../machine/state/state.ts';
-import { bridgeProblem } from '../../model/bridge.ts';
-import type { Host } from '../../model/host.ts';
-import { FAMILIES } from '../../model/ip.ts';
-import { enforcedRules, type Network } from '../../model/network.ts';
-import { fits, type GuestSelector, isEverybody } from '../../model/network-rule.ts';
+import type { Host } from '../../model/host/host.ts';
+import { bridgeProblem } from '../../model/network/bridge.ts';
+import { FAMILIES } from '../../model/network/ip.ts';
+import { enforcedRules, type Network } from '../../model/network/network.ts';
+import { fits, type GuestSelector, isEverybody } from '../../model/network/network-rule.ts';
 import type { GuestLink, HostLan } from '../../ports/networks.ts';
 import { addressOf, connected, shapeField } from './connected.ts';
 

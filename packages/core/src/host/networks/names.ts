@@ -3,9 +3,9 @@
 import { backends } from '../../machine/set/backends.ts';
 import { membersOf } from '../../machine/set/set.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { FAMILIES } from '../../model/ip.ts';
-import type { Network } from '../../model/network.ts';
-import type { Vm } from '../../model/vm.ts';
+import { FAMILIES } from '../../model/network/ip.ts';
+import type { Network } from '../../model/network/network.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { NetworkName } from '../../ports/networks.ts';
 
 function ownNames(name: string, { allocation }: Vm): NetworkName[] {

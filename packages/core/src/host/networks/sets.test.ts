@@ -2,8 +2,8 @@ import t from 'tap';
 import { assert } from '../../base/assert.ts';
 import { SampleCluster, sampleSpec } from '../../machine/sample.ts';
 import type { SetStep } from '../../machine/set/commands.ts';
-import { networkSpecSchema } from '../../model/network.ts';
-import type { VmPhase } from '../../model/vm.ts';
+import { networkSpecSchema } from '../../model/network/network.ts';
+import type { VmPhase } from '../../model/vm/vm.ts';
 import { hostNetworks } from './host-networks.ts';
 
 const refused = (message: RegExp) => ({ error: { code: 'N3X_CONFLICT', message } });

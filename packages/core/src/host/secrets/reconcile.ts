@@ -4,10 +4,10 @@ import { WRAPS_PER_COMMAND } from '../../machine/secret/commands.ts';
 import { canOpen, neededKeys, type Reader, wrapWork } from '../../machine/secret/readers.ts';
 import { secretUses } from '../../machine/secret/uses.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { Host } from '../../model/host.ts';
-import { isExpectedOn } from '../../model/move.ts';
-import { isForHost, SEAL_KEYS_MAX, type Secret } from '../../model/secret.ts';
-import { isHalted } from '../../model/vm.ts';
+import type { Host } from '../../model/host/host.ts';
+import { isExpectedOn } from '../../model/move/move.ts';
+import { isForHost, SEAL_KEYS_MAX, type Secret } from '../../model/secret/secret.ts';
+import { isHalted } from '../../model/vm/vm.ts';
 import type { FoundSecrets, SecretAction, WrapOrder, Wrapped } from '../../ports/secrets.ts';
 
 /** What the reconciler knows. */

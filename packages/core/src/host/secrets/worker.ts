@@ -2,7 +2,7 @@
 import type { BackoffLimits } from '../../base/backoff.ts';
 import { SECRETS_PER_COMMAND } from '../../machine/secret/commands.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { RECOVERY, type Secret } from '../../model/secret.ts';
+import { RECOVERY, type Secret } from '../../model/secret/secret.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import {
   type FoundSecrets,

@@ -1,9 +1,9 @@
 /** Carries out the order to shape this host, at most once. The port keeps the time limit. See docs/internals/decisions/shaping.md. */
 import type { ClusterState } from '../../machine/state/state.ts';
 import { clip } from '../../machine/state/transaction.ts';
-import { parseAddress } from '../../model/ip.ts';
-import { figuresOf } from '../../model/link-profile.ts';
-import { type HostShape, SHAPE_FAILURE_MAX } from '../../model/shaping.ts';
+import { figuresOf } from '../../model/host/link-profile.ts';
+import { type HostShape, SHAPE_FAILURE_MAX } from '../../model/host/shaping.ts';
+import { parseAddress } from '../../model/network/ip.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import { SHAPING_MIN_MS, type ShapingAction } from '../../ports/shaping.ts';
 import { type Schedule, type Turn, Worker } from '../worker.ts';

@@ -13,7 +13,6 @@ import { holderRecord } from '../../machine/snapshot/snapshot.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { promisedMib } from '../../machine/volume/room.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
-import { lateVolumes } from '../../model/hot-plug.ts';
 import {
   canRead,
   hasViewed,
@@ -22,10 +21,11 @@ import {
   type Snapshot,
   type SnapshotTarget,
   snapshotIndex,
-} from '../../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { unusedVolumes } from '../../model/vm-data.ts';
-import { lineOf, type VmVolume } from '../../model/volume.ts';
+} from '../../model/snapshot/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { lateVolumes } from '../../model/volume/hot-plug.ts';
+import { unusedVolumes } from '../../model/volume/vm-data.ts';
+import { lineOf, type VmVolume } from '../../model/volume/volume.ts';
 import { DISK_FULL, type ObservedSnapshot, type SnapshotAction } from '../../ports/snapshots.ts';
 import { type ActionFailure, failureText } from '../attempts.ts';
 import { isBeforeRecovery, isLostOrUnapplied } from '../lost-future.ts';

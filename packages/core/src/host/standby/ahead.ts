@@ -2,9 +2,9 @@
 import { builderOf, buildsFor } from '../../machine/follow/builds.ts';
 import { BUILT_BATCH, type FollowCommand } from '../../machine/follow/commands.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { type AheadBuild, type Change, isChanging } from '../../model/follow.ts';
-import { clusterPins } from '../../model/sources.ts';
-import { pinsFor } from '../../model/vm-pins.ts';
+import { clusterPins } from '../../model/cluster/sources.ts';
+import { type AheadBuild, type Change, isChanging } from '../../model/follow/follow.ts';
+import { pinsFor } from '../../model/vm/vm-pins.ts';
 import type { DriverVm } from '../../ports/driver.ts';
 import type { StandbyAction } from '../../ports/standby.ts';
 import type { Attempts } from '../attempts.ts';

@@ -3,10 +3,10 @@
 import { STANDBY_BATCH, type StandbyReport } from '../../machine/standby/commands.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isConfined } from '../../machine/user/guarded.ts';
-import { isExpectedOn } from '../../model/move.ts';
-import type { StandbyHost, StandbyProblem } from '../../model/standby.ts';
-import { type Vm, vmPriority } from '../../model/vm.ts';
-import { wantedBuild } from '../../model/wanted-build.ts';
+import { isExpectedOn } from '../../model/move/move.ts';
+import type { StandbyHost, StandbyProblem } from '../../model/standby/standby.ts';
+import { type Vm, vmPriority } from '../../model/vm/vm.ts';
+import { wantedBuild } from '../../model/vm/wanted-build.ts';
 import { type HeldRunner, isAhead, NOT_COPIED, type StandbyAction } from '../../ports/standby.ts';
 import { vouchedVm } from '../vm/vouched.ts';
 import { driverVm } from '../vm/want.ts';

@@ -3,8 +3,8 @@
 import type { BackoffLimits } from '../../base/backoff.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { clip } from '../../machine/state/transaction.ts';
-import { FOLLOW_TEXT_MAX } from '../../model/follow.ts';
-import type { Vm } from '../../model/vm.ts';
+import { FOLLOW_TEXT_MAX } from '../../model/follow/follow.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { CANCELLED, type DriverOutcome } from '../../ports/driver.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import { NOT_BUILT, NOT_COPIED, OVER_LIMIT, type StandbyAction } from '../../ports/standby.ts';

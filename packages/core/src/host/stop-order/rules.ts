@@ -11,8 +11,8 @@ import {
   vmsOf,
 } from '../../machine/start-order/graph.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { Host } from '../../model/host.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { Host } from '../../model/host/host.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { ObservedVm, ShutdownOrder } from '../../ports/driver.ts';
 
 /** What a host knows while a stop waits. */

@@ -7,7 +7,7 @@ import type { RolloutReport } from '../../machine/rollout/commands.ts';
 import { whyNeeded } from '../../machine/rollout/guard.ts';
 import { rebootHold } from '../../machine/rollout/vms.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { RolloutHost } from '../../model/rollout-host.ts';
+import type { RolloutHost } from '../../model/rollout/rollout-host.ts';
 import type { ObservedSystem, ObservedTurn, SystemAction, SystemChange } from '../../ports/system.ts';
 
 type Ended = Extract<RolloutReport, { type: 'ended' }>;

@@ -14,8 +14,8 @@ import { hostOf } from '../../machine/rollout/guard.ts';
 import { revisionStep } from '../../machine/rollout/revision.ts';
 import { activeOf } from '../../machine/rollout/rollout.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { isFinished, type Rollout } from '../../model/rollout.ts';
-import type { RolloutHost } from '../../model/rollout-host.ts';
+import { isFinished, type Rollout } from '../../model/rollout/rollout.ts';
+import type { RolloutHost } from '../../model/rollout/rollout-host.ts';
 import type {
   BuiltSystem,
   Interruption,

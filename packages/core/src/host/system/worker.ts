@@ -5,7 +5,7 @@ import { awaitsLease } from '../../lease/planned-work.ts';
 import type { RolloutReport } from '../../machine/rollout/commands.ts';
 import { activeOf } from '../../machine/rollout/rollout.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { Rollout } from '../../model/rollout.ts';
+import type { Rollout } from '../../model/rollout/rollout.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import type { ObservedSystem, SystemAction, SystemOutcome } from '../../ports/system.ts';
 import { Attempts } from '../attempts.ts';

@@ -1,7 +1,7 @@
 /** When the guest agent shows readiness although the spec does not name it. */
 import { same } from '../../machine/state/difference.ts';
-import { DEFAULT_READINESS } from '../../model/health.ts';
-import { bootOf, type VmSpec } from '../../model/vm.ts';
+import { DEFAULT_READINESS } from '../../model/vm/health.ts';
+import { bootOf, type VmSpec } from '../../model/vm/vm.ts';
 
 /**
  * Time in ms after the start from which an answer of the agent counts as ready; infinite if it never does. Many systems

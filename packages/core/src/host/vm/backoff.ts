@@ -1,6 +1,6 @@
 /** The attempts at each VM. Unlike other workers, it counts starts that succeed: a guest may end again immediately. */
 import { backoffDelay } from '../../base/backoff.ts';
-import type { Pin } from '../../model/built.ts';
+import type { Pin } from '../../model/vm/built.ts';
 import { CANCELLED, type DriverAction, type DriverOutcome, NO_LEASE, type ObservedVm } from '../../ports/driver.ts';
 import type { ActionFailure, Attempt as LaneAttempt } from '../attempts.ts';
 

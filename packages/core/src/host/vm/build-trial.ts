@@ -1,9 +1,9 @@
 /** Judges a new build that has to prove itself, by the outcome of the build, of its start and of its guest. */
 import { firstFew } from '../../base/first-few.ts';
 import type { VmReport } from '../../machine/vm/commands.ts';
-import { lateVolumes } from '../../model/hot-plug.ts';
-import { hasFailedToBoot } from '../../model/run-state.ts';
-import { buildGeneration, type Vm } from '../../model/vm.ts';
+import { hasFailedToBoot } from '../../model/vm/run-state.ts';
+import { buildGeneration, type Vm } from '../../model/vm/vm.ts';
+import { lateVolumes } from '../../model/volume/hot-plug.ts';
 import type { LastExit, ObservedVm } from '../../ports/driver.ts';
 import type { Attempt } from './backoff.ts';
 import { exitText } from './ended.ts';

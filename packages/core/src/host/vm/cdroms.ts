@@ -1,7 +1,7 @@
 /** Gives a VM the CD-ROMs of its spec: at its start, and while it runs. */
 import type { ClusterState } from '../../machine/state/state.ts';
-import { CDROM_FAILED, CDROMS, CHANGING_CDROM } from '../../model/boot-limits.ts';
-import { bootOf, type Vm } from '../../model/vm.ts';
+import { CDROM_FAILED, CDROMS, CHANGING_CDROM } from '../../model/vm/boot-limits.ts';
+import { bootOf, type Vm } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { cdromsOn, imageHold } from '../images/start-hold.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';

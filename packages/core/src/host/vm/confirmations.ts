@@ -5,7 +5,7 @@ import { isChangingPlace } from '../../machine/pending/fence.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { awaitsFence } from '../../machine/vm/split-update.ts';
 import { notStoppedRefusal } from '../../machine/volume/quiet.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 
 /** A host's word that it has done such a step. */

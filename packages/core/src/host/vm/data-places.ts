@@ -1,12 +1,12 @@
 /** What a host does about the places with data of its VMs. Pure. */
 
 import { pastedWord } from '../../base/shell-word.ts';
-import { type DataPlace, isInside, isSamePlace } from '../../model/data-place.ts';
-import { dataPlaceText } from '../../model/data-place-text.ts';
-import { canServe, nextPlaceOf, successorOf } from '../../model/renamed-places.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { declaredVolumes, keepingOf, placeTypeOf, serves } from '../../model/vm-data.ts';
-import type { AttachedVolume } from '../../model/volume.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { type DataPlace, isInside, isSamePlace } from '../../model/volume/data-place.ts';
+import { dataPlaceText } from '../../model/volume/data-place-text.ts';
+import { canServe, nextPlaceOf, successorOf } from '../../model/volume/renamed-places.ts';
+import { declaredVolumes, keepingOf, placeTypeOf, serves } from '../../model/volume/vm-data.ts';
+import type { AttachedVolume } from '../../model/volume/volume.ts';
 import type { DriverVm, ObservedVm } from '../../ports/driver.ts';
 
 /** Whether the log has all places of the installed build. Until then, it could move the VM away from new data. */

@@ -1,9 +1,9 @@
 /** Gives a VM its devices at its start, and tells the cluster when a former holder has let go of one. */
 import type { DeviceCommand } from '../../machine/device/commands.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { FormerClaim } from '../../model/device.ts';
-import { claimedDevices, DEVICE_MISSING, mappingOn, usedDevices } from '../../model/device-uses.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { FormerClaim } from '../../model/device/device.ts';
+import { claimedDevices, DEVICE_MISSING, mappingOn, usedDevices } from '../../model/device/device-uses.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import type { VolumeHold } from '../volumes/start-hold.ts';
 import type { BackoffView } from './backoff.ts';

@@ -1,10 +1,10 @@
 /** Decides what follows when a VM's process has ended: whether and when it is restarted, and when n3x gives up. */
 
 import { backoffDelay } from '../../base/backoff.ts';
-import { restartOf } from '../../model/care.ts';
-import type { Restart } from '../../model/health.ts';
-import { POWERED_OFF, standstillOf } from '../../model/run-state.ts';
-import { type Vm, wishGeneration } from '../../model/vm.ts';
+import { restartOf } from '../../model/vm/care.ts';
+import type { Restart } from '../../model/vm/health.ts';
+import { POWERED_OFF, standstillOf } from '../../model/vm/run-state.ts';
+import { type Vm, wishGeneration } from '../../model/vm/vm.ts';
 import type { LastExit, ObservedVm } from '../../ports/driver.ts';
 import { BACKOFF_RESET_MS } from './backoff.ts';
 

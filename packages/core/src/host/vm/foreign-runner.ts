@@ -1,7 +1,7 @@
 /** Notices a runner that `microvm -u` or `microvm.deploy` has installed in place of n3x's build. */
-import type { Evaluated } from '../../model/revision.ts';
-import { buildGeneration, type Vm } from '../../model/vm.ts';
-import { wantedBuild } from '../../model/wanted-build.ts';
+import type { Evaluated } from '../../model/vm/revision.ts';
+import { buildGeneration, type Vm } from '../../model/vm/vm.ts';
+import { wantedBuild } from '../../model/vm/wanted-build.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 
 /** The runner that the VM has booted or will boot, if n3x did not build it. */

@@ -4,12 +4,12 @@ import { inForce } from '../../machine/in-force.ts';
 import { bootStateOn } from '../../machine/move/boot-state.ts';
 import { isMovable } from '../../machine/move/obstacles.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { cpuProblem } from '../../model/cpu-choice.ts';
-import { isNameable, surplusOf } from '../../model/cpu-features.ts';
-import { CPU_FEATURES } from '../../model/cpu-names.ts';
-import type { HostFacts } from '../../model/host.ts';
-import { type BootState, EMULATED, type Processor } from '../../model/live.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { HostFacts } from '../../model/host/host.ts';
+import { type BootState, EMULATED, type Processor } from '../../model/move/live.ts';
+import { cpuProblem } from '../../model/placement/cpu-choice.ts';
+import { isNameable, surplusOf } from '../../model/placement/cpu-features.ts';
+import { CPU_FEATURES } from '../../model/placement/cpu-names.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { DriverAction } from '../../ports/driver.ts';
 import type { VolumeHold } from '../volumes/start-hold.ts';
 

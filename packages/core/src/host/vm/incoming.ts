@@ -1,6 +1,6 @@
 import { moveSnapshotStep } from '../../machine/snapshot/before-move.ts';
-import { type Move, moveOf } from '../../model/move.ts';
-import type { Vm } from '../../model/vm.ts';
+import { type Move, moveOf } from '../../model/move/move.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import { receiverHold, targetStep } from './live.ts';
 import { clearOrphan, isLeftOver, LEFT_OVER } from './orphans.ts';

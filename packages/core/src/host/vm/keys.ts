@@ -1,6 +1,6 @@
 /** Gives a running guest its changed keys through its agent, or says that it still has the earlier ones. */
-import { CHANGING_KEYS, KEYS_PENDING, setsKeysAtBoot, wantedKeys } from '../../model/guest-keys.ts';
-import { type Vm, wishGeneration } from '../../model/vm.ts';
+import { CHANGING_KEYS, KEYS_PENDING, setsKeysAtBoot, wantedKeys } from '../../model/vm/guest-keys.ts';
+import { type Vm, wishGeneration } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import type { Step } from './step.ts';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import type { Killed } from '../../model/killed.ts';
+import type { Killed } from '../../model/vm/killed.ts';
 import { Host } from './model-host.test-data.ts';
 
 /** A host with a running VM. From now on its driver kills the VM at each stop. */

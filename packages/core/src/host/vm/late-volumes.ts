@@ -1,8 +1,8 @@
 /** Gives a running guest the volumes that were created after its start, or says that it needs a restart for them. */
 
 import type { ClusterState } from '../../machine/state/state.ts';
-import { ADDING_VOLUME, lateVolumes, plugProblem, RESTART_NEEDED, VOLUME_FAILED } from '../../model/hot-plug.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { ADDING_VOLUME, lateVolumes, plugProblem, RESTART_NEEDED, VOLUME_FAILED } from '../../model/volume/hot-plug.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { imageHold } from '../images/start-hold.ts';
 import { type VolumeView, volumeHold } from '../volumes/start-hold.ts';

@@ -6,9 +6,9 @@
 import type { LeaseState } from '../../lease/host-lease.ts';
 import { misfitsOfReturn } from '../../machine/placement/return.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { FROZEN, formerEpoch } from '../../model/frozen.ts';
-import { LEASE_LOST } from '../../model/health.ts';
-import { isWatched, type Vm } from '../../model/vm.ts';
+import { FROZEN, formerEpoch } from '../../model/vm/frozen.ts';
+import { LEASE_LOST } from '../../model/vm/health.ts';
+import { isWatched, type Vm } from '../../model/vm/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { Seen } from './seen.ts';
 

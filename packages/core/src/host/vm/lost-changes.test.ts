@@ -6,7 +6,7 @@ import { said } from '../../machine/snapshot/test-cluster.ts';
 import { effectiveStatus } from '../../machine/vm/effective.ts';
 import { RecoveredCluster } from '../../machine/volume/test-recovered.ts';
 import { warningsOf } from '../../machine/warning/warnings.ts';
-import { vmVolumes } from '../../model/vm.ts';
+import { vmVolumes } from '../../model/vm/vm.ts';
 import { resolvedNotes } from '../../notes/taken-volume.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { FailedPool, ObservedVolume } from '../../ports/volumes.ts';

@@ -2,11 +2,11 @@
 
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { isLostIndex } from '../../model/cluster.ts';
-import { foundVolumesText, VOLUMES_DIFFER, volumesDifferProblem } from '../../model/found-volumes-text.ts';
-import { isLeaving } from '../../model/move.ts';
-import { isCrash } from '../../model/run-state.ts';
-import type { Vm } from '../../model/vm.ts';
+import { isLostIndex } from '../../model/cluster/cluster.ts';
+import { isLeaving } from '../../model/move/move.ts';
+import { isCrash } from '../../model/vm/run-state.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { foundVolumesText, VOLUMES_DIFFER, volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import { isAssigned } from '../volumes/guest-volumes.ts';
 import type { Pass } from './pass.ts';

@@ -2,8 +2,8 @@
 
 import type { LeaseState } from '../../lease/host-lease.ts';
 import { SampleCluster } from '../../machine/sample.ts';
-import type { SourceRefs } from '../../model/sources.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { SourceRefs } from '../../model/cluster/sources.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { DriverAction } from '../../ports/driver.ts';
 import { Backoff } from './backoff.ts';
 import { ModelDriver } from './model-driver.test-data.ts';

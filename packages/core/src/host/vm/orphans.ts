@@ -1,9 +1,9 @@
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isBackHome } from '../../machine/volume/volumes.ts';
-import { isLostIndex } from '../../model/cluster.ts';
-import { isExpectedOn } from '../../model/move.ts';
-import { isFenced, type Vm } from '../../model/vm.ts';
+import { isLostIndex } from '../../model/cluster/cluster.ts';
+import { isExpectedOn } from '../../model/move/move.ts';
+import { isFenced, type Vm } from '../../model/vm/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import { mayReturn } from './lease-lost.ts';
 import { isKeptForLostChanges } from './lost-changes.ts';

@@ -2,7 +2,7 @@
 import type { Command } from '../../machine/command.ts';
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { PORT_IN_USE } from '../../ports/driver.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import { driverVm } from './want.ts';

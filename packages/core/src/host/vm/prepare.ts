@@ -1,7 +1,7 @@
 /** The target of a move builds the VM while it still runs elsewhere, so that little is left to do later. */
 import type { Command } from '../../machine/command.ts';
-import type { Move } from '../../model/move.ts';
-import { buildGeneration, type Vm } from '../../model/vm.ts';
+import type { Move } from '../../model/move/move.ts';
+import { buildGeneration, type Vm } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import { driverVm, stopOf, unmanagedText } from './want.ts';

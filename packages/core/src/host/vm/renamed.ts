@@ -1,8 +1,8 @@
 /** A VM that its host still has under an earlier name. The host stops and removes that like any VM it should not have. */
 
 import type { ClusterState } from '../../machine/state/state.ts';
-import { isLeaving } from '../../model/move.ts';
-import type { Vm, VmStatus } from '../../model/vm.ts';
+import { isLeaving } from '../../model/move/move.ts';
+import type { Vm, VmStatus } from '../../model/vm/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { BackoffView } from './backoff.ts';
 

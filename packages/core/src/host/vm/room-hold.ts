@@ -1,8 +1,8 @@
 /** Keeps a VM from starting until the cluster has given it its vCPUs and memory back. */
 import { roomWaitText } from '../../machine/placement/start-room.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { NO_ROOM } from '../../model/reservation.ts';
-import type { Vm } from '../../model/vm.ts';
+import { NO_ROOM } from '../../model/placement/reservation.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { VolumeHold } from '../volumes/start-hold.ts';
 
 /** Why a VM that should run must not start yet. */

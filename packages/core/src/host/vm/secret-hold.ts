@@ -2,7 +2,7 @@
 import { canOpen, isLocked } from '../../machine/secret/readers.ts';
 import { secretsOf } from '../../machine/secret/uses.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { VolumeHold } from '../volumes/start-hold.ts';
 
 /** Reason of a VM whose host cannot give it a secret. */

@@ -1,6 +1,6 @@
 /** The part of a VM's status that its host determines. */
-import type { Halt } from '../../model/health.ts';
-import type { VmStatus } from '../../model/vm.ts';
+import type { Halt } from '../../model/vm/health.ts';
+import type { VmStatus } from '../../model/vm/vm.ts';
 
 /** The part of a VM's status that its host determines. */
 export interface Seen {

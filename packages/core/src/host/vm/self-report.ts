@@ -2,7 +2,7 @@
 import { COMMAND_FORMATS, type Command } from '../../machine/command.ts';
 import { writtenIn } from '../../machine/fields-since.ts';
 import { same } from '../../machine/state/difference.ts';
-import type { Host, HostFacts, HostSettings } from '../../model/host.ts';
+import type { Host, HostFacts, HostSettings } from '../../model/host/host.ts';
 
 /** A host's knowledge about itself. */
 export interface HostSelf {

@@ -1,9 +1,9 @@
 import t from 'tap';
 import { writtenIn } from '../../machine/fields-since.ts';
 import { sampleSpec } from '../../machine/sample.ts';
-import type { Pin, SourceRole } from '../../model/built.ts';
-import type { VmSpec } from '../../model/vm.ts';
-import { needsOfSpec, pinFor } from '../../model/vm-pins.ts';
+import type { Pin, SourceRole } from '../../model/vm/built.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
+import { needsOfSpec, pinFor } from '../../model/vm/vm-pins.ts';
 import type { DriverAction } from '../../ports/driver.ts';
 import { type Lookup, Lookups } from './lookups.ts';
 import { Host } from './model-host.test-data.ts';

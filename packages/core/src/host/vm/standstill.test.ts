@@ -1,7 +1,7 @@
 import t from 'tap';
 import type { Command } from '../../machine/command.ts';
 import { liveObstacle } from '../../machine/move/obstacles.ts';
-import type { VmSpecInput } from '../../model/vm.ts';
+import type { VmSpecInput } from '../../model/vm/vm.ts';
 import { Host } from './model-host.test-data.ts';
 import { needsNoQuorum } from './without-quorum.ts';
 

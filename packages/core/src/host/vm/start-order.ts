@@ -8,10 +8,15 @@
 import { cycleOf, successorsOf, vmOrSet, vmsOf } from '../../machine/start-order/graph.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { effectivePhase } from '../../machine/vm/effective.ts';
-import { isLeaving } from '../../model/move.ts';
-import { AFTER_TIMEOUT_SECONDS, predecessorNames, type Skipped, WAITS_FOR_VM } from '../../model/start-order.ts';
-import { isHalted, type Vm, type VmPhase, type VmStatus } from '../../model/vm.ts';
-import type { VmSet } from '../../model/vm-set.ts';
+import { isLeaving } from '../../model/move/move.ts';
+import type { VmSet } from '../../model/set/vm-set.ts';
+import {
+  AFTER_TIMEOUT_SECONDS,
+  predecessorNames,
+  type Skipped,
+  WAITS_FOR_VM,
+} from '../../model/start-order/start-order.ts';
+import { isHalted, type Vm, type VmPhase, type VmStatus } from '../../model/vm/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { Seen } from './seen.ts';
 import type { Step } from './step.ts';

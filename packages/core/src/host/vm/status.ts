@@ -1,8 +1,8 @@
 import { writtenIn } from '../../machine/fields-since.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { VmReport } from '../../machine/vm/commands.ts';
-import { restartOf } from '../../model/care.ts';
-import { buildGeneration, isHalted, type Vm, type VmStatus } from '../../model/vm.ts';
+import { restartOf } from '../../model/vm/care.ts';
+import { buildGeneration, isHalted, type Vm, type VmStatus } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import type { BackoffView } from './backoff.ts';
 import { hasLostBuild, seenUpdating } from './build-trial.ts';

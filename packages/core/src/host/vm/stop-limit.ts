@@ -1,7 +1,7 @@
 /** When a guest gets less or more time to shut down than its spec says. */
-import { isLeaving } from '../../model/move.ts';
-import { isCrash } from '../../model/run-state.ts';
-import type { Vm } from '../../model/vm.ts';
+import { isLeaving } from '../../model/move/move.ts';
+import { isCrash } from '../../model/vm/run-state.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { DriverVm, ObservedVm } from '../../ports/driver.ts';
 
 /** Whether a user has pulled the plug of this process. Processes that have started since are not affected. */

@@ -4,10 +4,10 @@ import { readyHosts } from '../../machine/standby/readiness.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isConfined } from '../../machine/user/guarded.ts';
 import { isVouched } from '../../machine/vm/vouching.ts';
-import type { Pin } from '../../model/built.ts';
-import type { Host } from '../../model/host.ts';
-import { clusterPins } from '../../model/sources.ts';
-import type { Vm } from '../../model/vm.ts';
+import { clusterPins } from '../../model/cluster/sources.ts';
+import type { Host } from '../../model/host/host.ts';
+import type { Pin } from '../../model/vm/built.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { namedPins } from './sources.ts';
 
 /** Maximum number of hosts that are asked for one path. */

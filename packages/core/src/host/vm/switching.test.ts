@@ -1,6 +1,6 @@
 import t from 'tap';
 import { sampleSpec } from '../../machine/sample.ts';
-import type { VmSpecInput } from '../../model/vm.ts';
+import type { VmSpecInput } from '../../model/vm/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { ObservedSwitch } from '../../ports/switch.ts';
 import { Host } from './model-host.test-data.ts';

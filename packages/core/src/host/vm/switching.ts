@@ -6,10 +6,16 @@
 import { firstFew } from '../../base/first-few.ts';
 import { lastReady } from '../../machine/vm/revisions.ts';
 import { causesText, rebootCauses } from '../../machine/vm/spec-changes.ts';
-import { healthProbe } from '../../model/care.ts';
-import type { Probe } from '../../model/health.ts';
-import { activationSeconds, SWITCHING, switchObstacle, switchSeconds, timerSeconds } from '../../model/switching.ts';
-import { buildGeneration, type Vm } from '../../model/vm.ts';
+import {
+  activationSeconds,
+  SWITCHING,
+  switchObstacle,
+  switchSeconds,
+  timerSeconds,
+} from '../../model/follow/switching.ts';
+import { healthProbe } from '../../model/vm/care.ts';
+import type { Probe } from '../../model/vm/health.ts';
+import { buildGeneration, type Vm } from '../../model/vm/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { ObservedSwitch, SwitchAction } from '../../ports/switch.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';

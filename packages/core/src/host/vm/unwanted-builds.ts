@@ -1,7 +1,7 @@
 /** Finds builds in progress that nobody wants any more. */
 import type { ClusterState } from '../../machine/state/state.ts';
-import { isLeaving, moveTargetId } from '../../model/move.ts';
-import { buildGeneration } from '../../model/vm.ts';
+import { isLeaving, moveTargetId } from '../../model/move/move.ts';
+import { buildGeneration } from '../../model/vm/vm.ts';
 import type { DriverAction, DriverVm } from '../../ports/driver.ts';
 
 /**

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { checkInvariants } from '../../machine/invariants.ts';
 import { SampleCluster, sampleSpec } from '../../machine/sample.ts';
-import type { Vm, VmSpecInput } from '../../model/vm.ts';
+import type { Vm, VmSpecInput } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { Backoff } from './backoff.ts';
 import { ModelDriver } from './model-driver.test-data.ts';

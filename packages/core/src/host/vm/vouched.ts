@@ -2,9 +2,9 @@
 
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isVouched } from '../../machine/vm/vouching.ts';
-import type { Pin } from '../../model/built.ts';
-import type { Vm } from '../../model/vm.ts';
-import { wantedBuild } from '../../model/wanted-build.ts';
+import type { Pin } from '../../model/vm/built.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { wantedBuild } from '../../model/vm/wanted-build.ts';
 import type { DriverVm } from '../../ports/driver.ts';
 
 /** `given` without the runners that nobody vouches for. Only the pins that this host must check keep their `agentId`. */

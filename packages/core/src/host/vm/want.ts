@@ -2,14 +2,14 @@
 
 import { backoffDelay } from '../../base/backoff.ts';
 import type { LeaseState } from '../../lease/host-lease.ts';
-import { restartOf } from '../../model/care.ts';
-import type { Halt } from '../../model/health.ts';
-import { awaitsImages } from '../../model/image-uses.ts';
-import { CRASHED, EMERGENCY_MODE, IO_ERROR, isCrash, POWERED_OFF, standstillOf } from '../../model/run-state.ts';
-import { buildGeneration, isHalted, isWatched, type Vm, type VmStatus, vmVolumes } from '../../model/vm.ts';
-import { awaitsLookup, ownPins } from '../../model/vm-pins.ts';
-import { TRANSFERRING } from '../../model/volume.ts';
-import { restoresOutdated, wantedBuild } from '../../model/wanted-build.ts';
+import { awaitsImages } from '../../model/image/image-uses.ts';
+import { restartOf } from '../../model/vm/care.ts';
+import type { Halt } from '../../model/vm/health.ts';
+import { CRASHED, EMERGENCY_MODE, IO_ERROR, isCrash, POWERED_OFF, standstillOf } from '../../model/vm/run-state.ts';
+import { buildGeneration, isHalted, isWatched, type Vm, type VmStatus, vmVolumes } from '../../model/vm/vm.ts';
+import { awaitsLookup, ownPins } from '../../model/vm/vm-pins.ts';
+import { restoresOutdated, wantedBuild } from '../../model/vm/wanted-build.ts';
+import { TRANSFERRING } from '../../model/volume/volume.ts';
 import type { DriverAction, DriverVm, LastExit, ObservedVm } from '../../ports/driver.ts';
 import { isUnderWay } from '../../ports/live.ts';
 import type { VolumeHold } from '../volumes/start-hold.ts';

@@ -1,6 +1,6 @@
 /** What a host still does for its VMs while it has no quorum. `loop/alone.ts` says when, and why that is safe. */
 import type { ClusterState } from '../../machine/state/state.ts';
-import { vmVolumes } from '../../model/vm.ts';
+import { vmVolumes } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 
 /**

@@ -8,9 +8,15 @@ import { commonBase } from '../../machine/snapshot/find.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
 import { volumesToCopy } from '../../machine/volume/volumes.ts';
-import { type Move, moveOf } from '../../model/move.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { type HostVolume, lineOf, type StoredVolume, type VmVolume, type VolumeMove } from '../../model/volume.ts';
+import { type Move, moveOf } from '../../model/move/move.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import {
+  type HostVolume,
+  lineOf,
+  type StoredVolume,
+  type VmVolume,
+  type VolumeMove,
+} from '../../model/volume/volume.ts';
 import type { ObservedCopy, VolumeAction } from '../../ports/volumes.ts';
 import { type ActionFailure, failureText } from '../attempts.ts';
 

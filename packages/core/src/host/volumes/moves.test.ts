@@ -3,7 +3,7 @@ import t from 'tap';
 import type { Command } from '../../machine/command.ts';
 import type { CommandResult } from '../../machine/command-result.ts';
 import { JudgedCluster } from '../../machine/test-judged.ts';
-import type { StoredVolume } from '../../model/volume.ts';
+import type { StoredVolume } from '../../model/volume/volume.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { ObservedCopy, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
 import { COPY_ATTEMPTS, type CopyTrouble } from './copies.ts';

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { SampleCluster } from '../../machine/sample.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
-import type { VmSpecInput } from '../../model/vm.ts';
+import type { VmSpecInput } from '../../model/vm/vm.ts';
 import type { ObservedCopy, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
 import { reconcileVolumes } from './reconcile.ts';
 import { volumeHold } from './start-hold.ts';

@@ -4,9 +4,9 @@
 
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
-import { isExpectedOn, moveOf } from '../../model/move.ts';
-import type { Vm } from '../../model/vm.ts';
-import type { HostVolume, StoredVolume, VmVolume } from '../../model/volume.ts';
+import { isExpectedOn, moveOf } from '../../model/move/move.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import type { HostVolume, StoredVolume, VmVolume } from '../../model/volume/volume.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import { isOwnMark, ownMarks } from '../marks.ts';
 import { hostVolume } from './copies.ts';

@@ -1,7 +1,7 @@
 /** Takes the data of a stopped guest over into volumes, or gives it back. Pure. */
 import type { VolumeCommand } from '../../machine/volume/commands.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { TRANSFERRING, type VmVolume, type VolumeTransfer } from '../../model/volume.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { TRANSFERRING, type VmVolume, type VolumeTransfer } from '../../model/volume/volume.ts';
 import type { ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
 import type { ActionFailure } from '../attempts.ts';
 import { type CopyInput, copyToAccept, hostVolume } from './copies.ts';

@@ -2,8 +2,8 @@
 
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
-import type { Host } from '../../model/host.ts';
-import { POOL_TEXT_MAX, type PoolFacts, poolFailure } from '../../model/pool.ts';
+import type { Host } from '../../model/host/host.ts';
+import { POOL_TEXT_MAX, type PoolFacts, poolFailure } from '../../model/volume/pool.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import type {

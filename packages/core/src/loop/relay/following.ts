@@ -5,8 +5,8 @@
 
 import { backoffDelay } from '../../base/backoff.ts';
 import { CONTROL_OPTIONS } from '../../control/decision.ts';
-import { hostZone } from '../../model/host.ts';
-import { leaseTimingOf, renewEveryMs } from '../../model/lease-timing.ts';
+import { hostZone } from '../../model/host/host.ts';
+import { leaseTimingOf, renewEveryMs } from '../../model/host/lease-timing.ts';
 import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
 import type { ConfirmMessage, FeedMessage, FollowMessage, SnapshotChunk } from '../../wire/peer-message.ts';
 import { GIVE_UP_MS } from '../snapshot-sender.ts';

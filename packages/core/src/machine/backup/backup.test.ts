@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { BackupJob } from '../../model/backup-job.ts';
-import { vmSpecSchema } from '../../model/vm.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
+import { vmSpecSchema } from '../../model/vm/vm.ts';
 import { DataCluster, said, XFS } from '../snapshot/test-cluster.ts';
 import { copiesOf } from '../warning/copies.ts';
 import { warningsOf } from '../warning/warnings.ts';

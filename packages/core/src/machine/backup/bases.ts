@@ -2,9 +2,9 @@
  * The snapshots of backups. A job reads one. That of the last good backup stays as the base of the next, which then
  * reads only the changes. A base grows as the guest writes, and its loss costs only one full read.
  */
-import type { BackupJob } from '../../model/backup-job.ts';
-import type { Snapshot } from '../../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
+import type { Snapshot } from '../../model/snapshot/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { dataHostId, OVERDUE_HOURS, selects } from './due.ts';

@@ -1,20 +1,25 @@
 /** Commands about backups, exports and imports. A command that creates a job has its name as `job` in its result. */
 
 import { z } from 'zod';
-import { leftOutSchema, progressSchema, savedVolumeFields } from '../../model/backup-job.ts';
-import { scheduleChangesSchema, scheduleSettingsSchema } from '../../model/backup-schedule.ts';
-import { slicesSchema, stateResultSchema, targetFilesSchema, targetSettingsSchema } from '../../model/backup-target.ts';
-import { bootIdentitySchema } from '../../model/boot.ts';
-import { stateVersionSchema } from '../../model/built.ts';
-import { imageIdSchema } from '../../model/image.ts';
+import { leftOutSchema, progressSchema, savedVolumeFields } from '../../model/backup/backup-job.ts';
+import { scheduleChangesSchema, scheduleSettingsSchema } from '../../model/backup/backup-schedule.ts';
+import {
+  slicesSchema,
+  stateResultSchema,
+  targetFilesSchema,
+  targetSettingsSchema,
+} from '../../model/backup/backup-target.ts';
+import { backupIdSchema, SCHEDULES_MAX } from '../../model/backup/vm-backups.ts';
+import { imageIdSchema } from '../../model/image/image.ts';
 import { annotationsSchema, nameSchema } from '../../model/names.ts';
-import { recipientSchema } from '../../model/secret.ts';
+import { recipientSchema } from '../../model/secret/secret.ts';
 import { since } from '../../model/since.ts';
-import { VOLUMES_MAX, vmSpecSchema } from '../../model/vm.ts';
-import { backupIdSchema, SCHEDULES_MAX } from '../../model/vm-backups.ts';
-import { hardwareRevisionSchema } from '../../model/vm-io.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
-import { declaredVolumeSchema, volumeSizeSchema } from '../../model/volume.ts';
+import { bootIdentitySchema } from '../../model/vm/boot.ts';
+import { stateVersionSchema } from '../../model/vm/built.ts';
+import { VOLUMES_MAX, vmSpecSchema } from '../../model/vm/vm.ts';
+import { hardwareRevisionSchema } from '../../model/vm/vm-io.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
+import { declaredVolumeSchema, volumeSizeSchema } from '../../model/volume/volume.ts';
 import { hostId, uid } from '../command-fields.ts';
 
 /** Maximum number of vanished backups that one prune reports. The next one reports more. */

@@ -1,9 +1,9 @@
 import * as fc from 'fast-check';
 import t from 'tap';
-import type { Manifest } from '../../model/backup-job.ts';
-import type { Host, HostFacts, HostSettings } from '../../model/host.ts';
-import { networkSpecSchema } from '../../model/network.ts';
-import { type VmSpecInput, vmFailover, vmSpecSchema } from '../../model/vm.ts';
+import type { Manifest } from '../../model/backup/backup-job.ts';
+import type { Host, HostFacts, HostSettings } from '../../model/host/host.ts';
+import { networkSpecSchema } from '../../model/network/network.ts';
+import { type VmSpecInput, vmFailover, vmSpecSchema } from '../../model/vm/vm.ts';
 import { misfits } from '../placement/fit.ts';
 import { SAMPLE_START_MS, sampleFacts, sampleSettings } from '../sample.ts';
 import { DataCluster, said, XFS } from '../snapshot/test-cluster.ts';

@@ -4,19 +4,19 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { allVolumes, type LeftOut, type SavedVm } from '../../model/backup-job.ts';
-import type { Cluster } from '../../model/cluster.ts';
-import { usedDevices } from '../../model/device-uses.ts';
-import { type Host, hostCapacity } from '../../model/host.ts';
-import { specImages } from '../../model/image-uses.ts';
-import { poolEngine } from '../../model/mirror.ts';
-import { DEFAULT_HOLD_SECONDS } from '../../model/network.ts';
-import { blocksReplicas, poolFailure, poolNames } from '../../model/pool.ts';
+import { allVolumes, type LeftOut, type SavedVm } from '../../model/backup/backup-job.ts';
+import type { Cluster } from '../../model/cluster/cluster.ts';
+import { usedDevices } from '../../model/device/device-uses.ts';
+import { type Host, hostCapacity } from '../../model/host/host.ts';
+import { specImages } from '../../model/image/image-uses.ts';
+import { poolEngine } from '../../model/mirror/mirror.ts';
+import { DEFAULT_HOLD_SECONDS } from '../../model/network/network.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import type { VmSpec } from '../../model/vm.ts';
-import { VM_FIELDS } from '../../model/vm-fields/table.ts';
-import { projectOf, qualifiedName } from '../../model/vm-name.ts';
-import { DEFAULT_POOL, type DeclaredVolume } from '../../model/volume.ts';
+import { VM_FIELDS } from '../../model/vm/fields/table.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
+import { projectOf, qualifiedName } from '../../model/vm/vm-name.ts';
+import { blocksReplicas, poolFailure, poolNames } from '../../model/volume/pool.ts';
+import { DEFAULT_POOL, type DeclaredVolume } from '../../model/volume/volume.ts';
 import { whyUnusable } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';

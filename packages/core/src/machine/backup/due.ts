@@ -1,12 +1,12 @@
 /** Finds the work that schedules and lost hosts leave. Hosts ask this before they propose, and `apply` asks again. */
 
-import type { BackupJob } from '../../model/backup-job.ts';
-import type { BackupSchedule } from '../../model/backup-schedule.ts';
-import { isArriving } from '../../model/live.ts';
-import { isLeaving, streamOf } from '../../model/move.ts';
-import { isRenaming, type Vm, vmVolumes } from '../../model/vm.ts';
-import { isHostBound } from '../../model/vm-data.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
+import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
+import { isArriving } from '../../model/move/live.ts';
+import { isLeaving, streamOf } from '../../model/move/move.ts';
+import { isRenaming, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
+import { isHostBound } from '../../model/volume/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { changingPool } from '../volume/volume-of.ts';

@@ -1,8 +1,8 @@
 import t from 'tap';
 import { volumeChanges } from '../../collection/described.ts';
 import { nextStep } from '../../host/backups/steps.ts';
-import type { Manifest } from '../../model/backup-job.ts';
-import { vmVolumes } from '../../model/vm.ts';
+import type { Manifest } from '../../model/backup/backup-job.ts';
+import { vmVolumes } from '../../model/vm/vm.ts';
 import { emptyVolumeNotes, savedGapNotes } from '../../notes/backup-gaps.ts';
 import { notesOn } from '../../notes/notes.ts';
 import type { Command } from '../command.ts';

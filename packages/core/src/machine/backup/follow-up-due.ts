@@ -3,11 +3,11 @@
  * the future counts as long ago, so a wrong clock costs an extra job, and stops none.
  */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
-import type { Attempts, FollowUp } from '../../model/backup-follow-ups.ts';
-import type { BackupJob } from '../../model/backup-job.ts';
-import type { BackupSchedule } from '../../model/backup-schedule.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import type { Attempts, FollowUp } from '../../model/backup/backup-follow-ups.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
+import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import { inForce } from '../in-force.ts';
 import { vmsOfProject } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -1,8 +1,8 @@
 /** Records how the follow-ups of schedules have gone. */
-import type { Attempts, FollowUp } from '../../model/backup-follow-ups.ts';
-import type { BackupJob } from '../../model/backup-job.ts';
-import { type BackupSchedule, targetsOf } from '../../model/backup-schedule.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { Attempts, FollowUp } from '../../model/backup/backup-follow-ups.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
+import { type BackupSchedule, targetsOf } from '../../model/backup/backup-schedule.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import type { BackupCommand } from './commands.ts';

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { BackupControl } from '../../control/backups.ts';
 import { nextStep } from '../../host/backups/steps.ts';
-import type { BackupJob } from '../../model/backup-job.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
 import { standingOf } from '../warning/follow-ups.ts';
 import { followUpWarnings } from '../warning/warnings.ts';

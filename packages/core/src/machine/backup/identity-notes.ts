@@ -1,5 +1,5 @@
 /** What the neighbours of a restored VM will notice. */
-import type { VmSpec } from '../../model/vm.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Notes for a VM that is restored as `name` with this spec. `original` is its name in the backup or the export. */

@@ -1,14 +1,14 @@
 /** Plans a restore into an existing VM: its host, and what the backup does not bring back. */
 
 import { firstFew } from '../../base/first-few.ts';
-import type { Manifest } from '../../model/backup-job.ts';
-import { keysOf, keysWithout, setsKeysAtBoot } from '../../model/guest-keys.ts';
-import { type Host, hostCapacity } from '../../model/host.ts';
-import { labelPairs } from '../../model/placement.ts';
-import { isExcluded } from '../../model/protection.ts';
-import { withRoom } from '../../model/reservation.ts';
-import { keysText } from '../../model/ssh-key.ts';
-import { bootOf, type Vm, vmResources, vmVolumes } from '../../model/vm.ts';
+import type { Manifest } from '../../model/backup/backup-job.ts';
+import { type Host, hostCapacity } from '../../model/host/host.ts';
+import { labelPairs } from '../../model/placement/placement.ts';
+import { withRoom } from '../../model/placement/reservation.ts';
+import { keysText } from '../../model/user/ssh-key.ts';
+import { keysOf, keysWithout, setsKeysAtBoot } from '../../model/vm/guest-keys.ts';
+import { bootOf, type Vm, vmResources, vmVolumes } from '../../model/vm/vm.ts';
+import { isExcluded } from '../../model/volume/protection.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
 import { explainMisfit } from '../placement/fit-text.ts';
 import { newestReplica } from '../snapshot/replicas.ts';

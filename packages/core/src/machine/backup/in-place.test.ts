@@ -1,6 +1,6 @@
 import t from 'tap';
-import { type VmSpecInput, vmVolumes } from '../../model/vm.ts';
-import { lineOf } from '../../model/volume.ts';
+import { type VmSpecInput, vmVolumes } from '../../model/vm/vm.ts';
+import { lineOf } from '../../model/volume/volume.ts';
 import { deletionsOf } from '../deletion/deletions.ts';
 import { newestReplica } from '../snapshot/replicas.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';

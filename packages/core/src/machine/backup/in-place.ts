@@ -4,13 +4,13 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { BackupJob, Replaces } from '../../model/backup-job.ts';
-import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
-import type { Host } from '../../model/host.ts';
-import { copyMib, poolEngine } from '../../model/mirror.ts';
-import { isExcluded } from '../../model/protection.ts';
-import { withRoom } from '../../model/reservation.ts';
-import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
+import type { BackupJob, Replaces } from '../../model/backup/backup-job.ts';
+import type { Host } from '../../model/host/host.ts';
+import { copyMib, poolEngine } from '../../model/mirror/mirror.ts';
+import { withRoom } from '../../model/placement/reservation.ts';
+import { bootOf, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
+import { isExcluded } from '../../model/volume/protection.ts';
 import {
   DEFAULT_POOL,
   lineOf,
@@ -19,7 +19,7 @@ import {
   usedMib,
   type VmVolume,
   volumeUid,
-} from '../../model/volume.ts';
+} from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import { OLD_HOSTS_TEXT, withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';

@@ -1,7 +1,7 @@
 /** Invariants of backups. */
-import { isActive } from '../../model/backup-job.ts';
-import { targetsOf } from '../../model/backup-schedule.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import { isActive } from '../../model/backup/backup-job.ts';
+import { targetsOf } from '../../model/backup/backup-schedule.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import { inForce } from '../in-force.ts';
 import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';

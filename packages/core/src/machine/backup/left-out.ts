@@ -1,12 +1,12 @@
 /** The settings that a restore may leave out of a spec, and how a user puts each back. */
-import type { LeftOut } from '../../model/backup-job.ts';
-import { claimedDevices, sharesOf } from '../../model/device-uses.ts';
-import { DEFAULT_READINESS } from '../../model/health.ts';
-import type { Host } from '../../model/host.ts';
-import { imageNameFor } from '../../model/image.ts';
-import { labelPairs, type Placement } from '../../model/placement.ts';
-import { type Interface, type VmSpec, vmFailover, vmSpecSchema } from '../../model/vm.ts';
-import { projectOf, qualifiedName } from '../../model/vm-name.ts';
+import type { LeftOut } from '../../model/backup/backup-job.ts';
+import { claimedDevices, sharesOf } from '../../model/device/device-uses.ts';
+import type { Host } from '../../model/host/host.ts';
+import { imageNameFor } from '../../model/image/image.ts';
+import { labelPairs, type Placement } from '../../model/placement/placement.ts';
+import { DEFAULT_READINESS } from '../../model/vm/health.ts';
+import { type Interface, type VmSpec, vmFailover, vmSpecSchema } from '../../model/vm/vm.ts';
+import { projectOf, qualifiedName } from '../../model/vm/vm-name.ts';
 import { claimText, type PortClaim } from '../network/cluster-ports.ts';
 import type { Misfit } from '../placement/fit.ts';
 import { describeMisfit } from '../placement/fit-text.ts';

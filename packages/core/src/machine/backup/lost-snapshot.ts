@@ -3,11 +3,11 @@
  * snapshot may stay behind on a lost host.
  */
 import { backoffDelay } from '../../base/backoff.ts';
-import type { BackupJob } from '../../model/backup-job.ts';
-import { isArriving } from '../../model/live.ts';
-import { isLeaving, streamOf } from '../../model/move.ts';
-import { canRead, isPending } from '../../model/snapshot.ts';
-import { isRenaming, type Vm } from '../../model/vm.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
+import { isArriving } from '../../model/move/live.ts';
+import { isLeaving, streamOf } from '../../model/move/move.ts';
+import { canRead, isPending } from '../../model/snapshot/snapshot.ts';
+import { isRenaming, type Vm } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { changingPool } from '../volume/volume-of.ts';

@@ -1,11 +1,11 @@
 /** The life of a job, from its start to its end. Every end passes through {@link endJob}, which leaves nothing behind. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type BackupJob, isActive } from '../../model/backup-job.ts';
-import { withRoom } from '../../model/reservation.ts';
-import { hasViewed } from '../../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { shortId } from '../../model/vm-backups.ts';
+import { type BackupJob, isActive } from '../../model/backup/backup-job.ts';
+import { shortId } from '../../model/backup/vm-backups.ts';
+import { withRoom } from '../../model/placement/reservation.ts';
+import { hasViewed } from '../../model/snapshot/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';

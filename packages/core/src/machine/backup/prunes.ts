@@ -2,7 +2,7 @@
  * When a target is pruned. A target is untidy while it may hold data that nothing needs. A prune takes that mark when it
  * starts, and puts it back when it fails. So no failure leaves such data behind for ever.
  */
-import type { BackupJob } from '../../model/backup-job.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { activeJobs, addJob } from './queue.ts';

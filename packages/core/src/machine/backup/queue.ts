@@ -1,8 +1,8 @@
 /** Creates jobs, and lists them. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type BackupJob, isActive } from '../../model/backup-job.ts';
-import type { Host } from '../../model/host.ts';
-import { DEFAULT_PROJECT, projectOf, qualifiedName } from '../../model/vm-name.ts';
+import { type BackupJob, isActive } from '../../model/backup/backup-job.ts';
+import type { Host } from '../../model/host/host.ts';
+import { DEFAULT_PROJECT, projectOf, qualifiedName } from '../../model/vm/vm-name.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { no, type Verdict } from '../verdict.ts';

@@ -1,7 +1,7 @@
 /** Requests about stored backups: restore, test, verify and delete. An import is a restore from a file. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import type { VmVolume } from '../../model/volume.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import type { VmVolume } from '../../model/volume/volume.ts';
 import { applyAnnotate } from '../annotate.ts';
 import type { Entry } from '../kind.ts';
 import { assign } from '../placement/assign.ts';

@@ -1,6 +1,7 @@
 /** Reads and changes what a VM's record says about its backups. */
-import type { Vm } from '../../model/vm.ts';
-import type { BackupFailure, Scheduled, VmBackups } from '../../model/vm-backups.ts';
+
+import type { BackupFailure, Scheduled, VmBackups } from '../../model/backup/vm-backups.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 

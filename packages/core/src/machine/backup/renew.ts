@@ -1,5 +1,5 @@
 /** Gives a backup a new snapshot, on the host that now has its VM's data. What it has uploaded stays useful. */
-import { isActive } from '../../model/backup-job.ts';
+import { isActive } from '../../model/backup/backup-job.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
 import type { BackupCommand } from './commands.ts';

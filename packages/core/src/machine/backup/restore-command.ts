@@ -1,5 +1,5 @@
 /** Turns the plan of a restore into its command. */
-import { allVolumes, type SavedVm } from '../../model/backup-job.ts';
+import { allVolumes, type SavedVm } from '../../model/backup/backup-job.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import type { RestorePlan } from './draft.ts';

@@ -1,12 +1,12 @@
 /** How a restored VM differs from a new one: it may have its data on a host that cannot run it, and grown volumes. */
 
-import type { SavedVm } from '../../model/backup-job.ts';
-import type { BootIdentity } from '../../model/boot.ts';
-import { FIRST_HARDWARE } from '../../model/hardware-revision.ts';
-import type { Host } from '../../model/host.ts';
-import { hasMachine } from '../../model/qemu.ts';
-import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import type { SavedVm } from '../../model/backup/backup-job.ts';
+import type { Host } from '../../model/host/host.ts';
+import { hasMachine } from '../../model/host/qemu.ts';
+import type { BootIdentity } from '../../model/vm/boot.ts';
+import { FIRST_HARDWARE } from '../../model/vm/hardware-revision.ts';
+import { bootOf, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { unfit } from '../placement/assign.ts';

@@ -1,6 +1,6 @@
 /** When a job goes on after a failure or a restart of n3xd. Every limit counts only the attempts that got no further. */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
-import type { BackupJob, Retries } from '../../model/backup-job.ts';
+import type { BackupJob, Retries } from '../../model/backup/backup-job.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { clip, type Transaction } from '../state/transaction.ts';

@@ -1,15 +1,15 @@
 /** Requests that read a VM: backups and exports. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { BackupJob, SavedVm } from '../../model/backup-job.ts';
-import { unsavedText } from '../../model/data-place-text.ts';
-import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
-import type { Host } from '../../model/host.ts';
-import { isExcluded } from '../../model/protection.ts';
-import { snapshotId } from '../../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { declarationsOf, unsavedPlaces } from '../../model/vm-data.ts';
-import type { VmVolume } from '../../model/volume.ts';
+import type { BackupJob, SavedVm } from '../../model/backup/backup-job.ts';
+import type { Host } from '../../model/host/host.ts';
+import { snapshotId } from '../../model/snapshot/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { unsavedText } from '../../model/volume/data-place-text.ts';
+import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
+import { isExcluded } from '../../model/volume/protection.ts';
+import { declarationsOf, unsavedPlaces } from '../../model/volume/vm-data.ts';
+import type { VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import { requestSnapshot } from '../snapshot/request.ts';
 import type { Transaction } from '../state/transaction.ts';

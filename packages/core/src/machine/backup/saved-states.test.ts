@@ -1,5 +1,5 @@
 import t from 'tap';
-import type { SavedState } from '../../model/stored-backup.ts';
+import type { SavedState } from '../../model/backup/stored-backup.ts';
 import { DataCluster } from '../snapshot/test-cluster.ts';
 import { warningsOf } from '../warning/warnings.ts';
 import { activeJobs } from './queue.ts';

@@ -1,10 +1,10 @@
 /** The copies of the cluster's state in a target: when a backup makes one, how long it stays, and which one a restore takes. */
 import { ERROR_CODES, N3xError } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
-import type { BackupJob } from '../../model/backup-job.ts';
-import { retained } from '../../model/retention.ts';
-import type { Listing, SavedState } from '../../model/stored-backup.ts';
-import { shortId } from '../../model/vm-backups.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
+import type { Listing, SavedState } from '../../model/backup/stored-backup.ts';
+import { shortId } from '../../model/backup/vm-backups.ts';
+import { retained } from '../../model/snapshot/retention.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';

@@ -1,12 +1,12 @@
 /** Adds, changes and removes targets and schedules. None of that touches a repository. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { FollowUp } from '../../model/backup-follow-ups.ts';
-import { changedSettings, type ScheduleSettings, targetsOf } from '../../model/backup-schedule.ts';
-import { withFiles } from '../../model/backup-target.ts';
-import { SCHEDULES_MAX, TARGETS_MAX } from '../../model/vm-backups.ts';
-import { projectOf } from '../../model/vm-name.ts';
-import { commandsText } from '../../model/ways-around.ts';
+import type { FollowUp } from '../../model/backup/backup-follow-ups.ts';
+import { changedSettings, type ScheduleSettings, targetsOf } from '../../model/backup/backup-schedule.ts';
+import { withFiles } from '../../model/backup/backup-target.ts';
+import { SCHEDULES_MAX, TARGETS_MAX } from '../../model/backup/vm-backups.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
+import { commandsText } from '../../model/vm/ways-around.ts';
 import { inForce } from '../in-force.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';

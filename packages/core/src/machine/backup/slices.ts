@@ -1,5 +1,5 @@
 /** The check of a whole target goes in slices. After a failure, the target remembers them for the next check. */
-import type { BackupJob } from '../../model/backup-job.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { Transaction } from '../state/transaction.ts';
 
 /** Slices that were read more ms ago than this are read again. */

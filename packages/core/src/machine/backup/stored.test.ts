@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { BackupSchedule } from '../../model/backup-schedule.ts';
-import type { Stored } from '../../model/stored-backup.ts';
+import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
+import type { Stored } from '../../model/backup/stored-backup.ts';
 import { SampleCluster, sampleSpec } from '../sample.ts';
 import { Transaction } from '../state/transaction.ts';
 import { expired, isOfLivingProject, meantByName, newestFirst } from './stored.ts';

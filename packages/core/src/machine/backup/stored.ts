@@ -1,9 +1,9 @@
 /** Judges the content of a repository: whose a backup is, which one is the newest, and what a prune deletes. */
-import { type BackupSchedule, targetsOf } from '../../model/backup-schedule.ts';
-import { isLostIndex } from '../../model/cluster.ts';
-import { retained } from '../../model/retention.ts';
-import { idsOf, type Stored } from '../../model/stored-backup.ts';
-import { DEFAULT_PROJECT, projectOf } from '../../model/vm-name.ts';
+import { type BackupSchedule, targetsOf } from '../../model/backup/backup-schedule.ts';
+import { idsOf, type Stored } from '../../model/backup/stored-backup.ts';
+import { isLostIndex } from '../../model/cluster/cluster.ts';
+import { retained } from '../../model/snapshot/retention.ts';
+import { DEFAULT_PROJECT, projectOf } from '../../model/vm/vm-name.ts';
 import type { ClusterState } from '../state/state.ts';
 import { activeJobs } from './queue.ts';
 import { unfinishedIn } from './unfinished.ts';

@@ -1,6 +1,6 @@
 /** What jobs find out about their target. It stays with the target until a later job shows that it is over. */
-import type { BackupJob } from '../../model/backup-job.ts';
-import type { BackupTarget } from '../../model/backup-target.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
+import type { BackupTarget } from '../../model/backup/backup-target.ts';
 import { inForce } from '../in-force.ts';
 import type { Transaction } from '../state/transaction.ts';
 import type { BackupCommand } from './commands.ts';

@@ -2,10 +2,10 @@
  * The backups of templates. An image from a VM has no source from which it could come again, so each backup also stores
  * the templates of its host that the target lacks. Since command format 8.
  */
-import type { BackupJob } from '../../model/backup-job.ts';
-import { isLostIndex } from '../../model/cluster.ts';
-import { copyOn, type Image, imageIndex } from '../../model/image.ts';
-import type { Listing, Stored } from '../../model/stored-backup.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
+import type { Listing, Stored } from '../../model/backup/stored-backup.ts';
+import { isLostIndex } from '../../model/cluster/cluster.ts';
+import { copyOn, type Image, imageIndex } from '../../model/image/image.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';

@@ -1,6 +1,6 @@
 /** Random histories of backups, for tests. Every entry is checked against the invariants. */
 import * as fc from 'fast-check';
-import { vmSpecSchema } from '../../model/vm.ts';
+import { vmSpecSchema } from '../../model/vm/vm.ts';
 import type { Command } from '../command.ts';
 import { DataCluster } from '../snapshot/test-cluster.ts';
 import { needlessSnapshots } from './bases.ts';

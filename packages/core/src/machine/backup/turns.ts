@@ -1,7 +1,7 @@
 /** Decides which jobs may run together, and which job another one waits for. */
-import type { BackupJob } from '../../model/backup-job.ts';
-import { isExcluded } from '../../model/protection.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { isExcluded } from '../../model/volume/protection.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { goodIn } from './record.ts';

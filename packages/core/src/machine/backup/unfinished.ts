@@ -2,8 +2,8 @@
  * What a target keeps of backups that have failed or were cancelled. The next backup of the same VM builds on it. It
  * stays until that has gone well, the VM is deleted, the target is full, or nobody has tried for a week.
  */
-import type { BackupJob } from '../../model/backup-job.ts';
-import { type BackupTarget, UNFINISHED_MAX } from '../../model/backup-target.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
+import { type BackupTarget, UNFINISHED_MAX } from '../../model/backup/backup-target.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { activeJobs } from './queue.ts';

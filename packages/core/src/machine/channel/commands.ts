@@ -1,6 +1,11 @@
 /** Commands about channels for notifications. */
 import { z } from 'zod';
-import { channelSettingsSchema, NOTICE_TEXT_MAX, NOTICES_MAX, storedWarningSchema } from '../../model/channel.ts';
+import {
+  channelSettingsSchema,
+  NOTICE_TEXT_MAX,
+  NOTICES_MAX,
+  storedWarningSchema,
+} from '../../model/channel/channel.ts';
 import { nameSchema as name } from '../../model/names.ts';
 import { hostId } from '../command-fields.ts';
 

@@ -1,6 +1,13 @@
 /** Channels for notifications: their queues, and the attempts to send them. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { CHANNELS_MAX, type Channel, hasTest, NOTICES_MAX, type Notice, noticesOf } from '../../model/channel.ts';
+import {
+  CHANNELS_MAX,
+  type Channel,
+  hasTest,
+  NOTICES_MAX,
+  type Notice,
+  noticesOf,
+} from '../../model/channel/channel.ts';
 import { kind } from '../kind.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';

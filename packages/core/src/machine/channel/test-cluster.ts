@@ -1,7 +1,7 @@
 /** A cluster for tests of notifications: the real controller and workers, and receivers that answer as a test says. */
 import { ChannelControl } from '../../control/channels.ts';
 import { ChannelWorker } from '../../host/channels/worker.ts';
-import type { Channel } from '../../model/channel.ts';
+import type { Channel } from '../../model/channel/channel.ts';
 import type { NotifyAction } from '../../ports/notify.ts';
 import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';

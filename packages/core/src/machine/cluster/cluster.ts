@@ -1,11 +1,11 @@
 /** Settings of the whole cluster. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { ClusterSettings } from '../../model/cluster.ts';
-import { type LeaseTiming, leaderLimitMs, leaseTimingOf, leaseTimingProblem } from '../../model/lease-timing.ts';
-import { outageWaitSeconds } from '../../model/outage.ts';
-import { DEFAULT_STRATEGY } from '../../model/placement.ts';
-import { restartLeaseProblem, restartLeaseSeconds } from '../../model/restart-lease.ts';
+import type { ClusterSettings } from '../../model/cluster/cluster.ts';
+import { outageWaitSeconds } from '../../model/cluster/outage.ts';
+import { type LeaseTiming, leaderLimitMs, leaseTimingOf, leaseTimingProblem } from '../../model/host/lease-timing.ts';
+import { restartLeaseProblem, restartLeaseSeconds } from '../../model/host/restart-lease.ts';
+import { DEFAULT_STRATEGY } from '../../model/placement/placement.ts';
 import type { Entry } from '../kind.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';

@@ -1,11 +1,11 @@
 /** Commands about the cluster, and commands that work on several kinds of objects. */
 
 import { z } from 'zod';
-import { PINS_MAX, pinSchema } from '../../model/built.ts';
-import { clusterSettingsSchema } from '../../model/cluster.ts';
+import { clusterSettingsSchema } from '../../model/cluster/cluster.ts';
 import { annotationChangesSchema } from '../../model/names.ts';
 import { since } from '../../model/since.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
+import { PINS_MAX, pinSchema } from '../../model/vm/built.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { hostId, uid } from '../command-fields.ts';
 
 /** What `eventRecord` may be about, by format. A new kind needs no line here: its rules record its events. */

@@ -3,8 +3,8 @@
  * that every voter reads. Hosts without a vote count only while they are reachable. So an unreachable one does not hold
  * the others up; if it comes back with an old build, it stops before it reads further.
  */
-import type { Host } from '../../model/host.ts';
-import { isFinished } from '../../model/rollout.ts';
+import type { Host } from '../../model/host/host.ts';
+import { isFinished } from '../../model/rollout/rollout.ts';
 import { reads } from '../format-range.ts';
 import type { ClusterState } from '../state/state.ts';
 

@@ -1,12 +1,12 @@
 /** A confined host asks for the sources of a build, and the leader looks them up. So other hosts can repeat that build. */
 
-import type { Pin } from '../../model/built.ts';
-import { moveTargetId } from '../../model/move.ts';
+import { clusterPins } from '../../model/cluster/sources.ts';
+import { moveTargetId } from '../../model/move/move.ts';
 import { isLocalFlake } from '../../model/names.ts';
-import { clusterPins } from '../../model/sources.ts';
-import type { Vm } from '../../model/vm.ts';
-import { allNeeds, awaitsLookup, type Need, pinFor, pinsFor } from '../../model/vm-pins.ts';
-import { wantedBuild } from '../../model/wanted-build.ts';
+import type { Pin } from '../../model/vm/built.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { allNeeds, awaitsLookup, type Need, pinFor, pinsFor } from '../../model/vm/vm-pins.ts';
+import { wantedBuild } from '../../model/vm/wanted-build.ts';
 import { aboutVm } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import { clip, type Transaction } from '../state/transaction.ts';

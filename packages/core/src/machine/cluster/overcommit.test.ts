@@ -1,5 +1,5 @@
 import t from 'tap';
-import { hostCapacity } from '../../model/host.ts';
+import { hostCapacity } from '../../model/host/host.ts';
 import { sampleFacts, sampleSettings } from '../sample.ts';
 import { JudgedCluster } from '../test-judged.ts';
 

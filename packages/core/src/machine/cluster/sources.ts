@@ -2,13 +2,14 @@
  * The sources that guests share. The cluster has one version of nixpkgs and microvm.nix, and each revision of a set has
  * one version of everything that its template needs. The first entry in the log that names a version decides.
  */
-import { type Pin, SOURCE_ROLES } from '../../model/built.ts';
-import type { Cluster } from '../../model/cluster.ts';
-import { pinText, revisionText, SOURCE_NAMES } from '../../model/source-text.ts';
-import { clusterPins, isDirectory } from '../../model/sources.ts';
-import type { Vm, VmSpec } from '../../model/vm.ts';
-import { ownPins, pinFor, pinsFor } from '../../model/vm-pins.ts';
-import { isMember, memberName, type TemplateRevision, templateRevision, type VmSet } from '../../model/vm-set.ts';
+
+import type { Cluster } from '../../model/cluster/cluster.ts';
+import { pinText, revisionText, SOURCE_NAMES } from '../../model/cluster/source-text.ts';
+import { clusterPins, isDirectory } from '../../model/cluster/sources.ts';
+import { isMember, memberName, type TemplateRevision, templateRevision, type VmSet } from '../../model/set/vm-set.ts';
+import { type Pin, SOURCE_ROLES } from '../../model/vm/built.ts';
+import type { Vm, VmSpec } from '../../model/vm/vm.ts';
+import { ownPins, pinFor, pinsFor } from '../../model/vm/vm-pins.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { same } from '../state/difference.ts';

@@ -2,7 +2,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
-import { NEW_VOLUMES_MAX } from '../../model/volume.ts';
+import { NEW_VOLUMES_MAX } from '../../model/volume/volume.ts';
 import { BACKUP } from '../backup/kind.ts';
 import { DEVICE } from '../device/kind.ts';
 import { IMAGE } from '../image/kind.ts';

@@ -7,13 +7,13 @@ import {
   DECLARED_MAX,
   type DeclaredKind,
   isFirstKind,
-} from '../../model/collection.ts';
+} from '../../model/collection/collection.ts';
 import { nameSchema } from '../../model/names.ts';
-import { protectionChangesSchema } from '../../model/protection.ts';
 import { since } from '../../model/since.ts';
-import { VOLUMES_MAX } from '../../model/vm.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
-import { volumeSizeSchema } from '../../model/volume.ts';
+import { VOLUMES_MAX } from '../../model/vm/vm.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
+import { protectionChangesSchema } from '../../model/volume/protection.ts';
+import { volumeSizeSchema } from '../../model/volume/volume.ts';
 import { BACKUP_COMMANDS } from '../backup/commands.ts';
 import { DEVICE_COMMANDS } from '../device/commands.ts';
 import { IMAGE_COMMANDS } from '../image/commands.ts';

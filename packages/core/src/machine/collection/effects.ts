@@ -1,6 +1,6 @@
 /** What one item of a plan does to guests and data. `apply` decides by this, so it belongs to the command format. */
 
-import { templateRevision } from '../../model/vm-set.ts';
+import { templateRevision } from '../../model/set/vm-set.ts';
 import { deletionsOf } from '../deletion/deletions.ts';
 import type { ClusterState } from '../state/state.ts';
 import { needsBuild } from '../vm/spec-changes.ts';

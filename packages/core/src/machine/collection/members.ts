@@ -1,11 +1,11 @@
 /** The objects that files can declare. `apply` computes the hashes here, so they belong to the command format. */
 
 import { assert } from '../../base/assert.ts';
-import { DECLARED_KINDS, type DeclaredKind } from '../../model/collection.ts';
-import { shownSource } from '../../model/image.ts';
+import { DECLARED_KINDS, type DeclaredKind } from '../../model/collection/collection.ts';
+import { shownSource } from '../../model/image/image.ts';
 import type { Subjects } from '../../model/object-kinds.ts';
-import { wantedSpec } from '../../model/pending.ts';
-import { templateRevision } from '../../model/vm-set.ts';
+import { wantedSpec } from '../../model/pending/pending.ts';
+import { templateRevision } from '../../model/set/vm-set.ts';
 import { findProject } from '../project/find.ts';
 import { recordHash } from '../state/record-hash.ts';
 import type { ClusterState } from '../state/state.ts';

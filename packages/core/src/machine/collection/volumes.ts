@@ -1,6 +1,6 @@
 /** A plan names volumes by their VM, because a new VM's volumes get their uids from the log entry. */
-import { type VmSpec, vmVolumes } from '../../model/vm.ts';
-import type { StoredVolume, VmVolume } from '../../model/volume.ts';
+import { type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
+import type { StoredVolume, VmVolume } from '../../model/volume/volume.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { VolumeCommand } from '../volume/commands.ts';
 import { volumeOf } from '../volume/volume-of.ts';

@@ -2,12 +2,12 @@
  * Finds the VMs and data that a user's command deletes: immediately, through a set, or through a setting. The user needs
  * the right to delete each of them (`access/needs.ts`), and `apply` makes sure that they are still the same (`permit.ts`).
  */
-import { isActive } from '../../model/backup-job.ts';
-import type { Protection, ProtectionChanges } from '../../model/protection.ts';
-import type { Snapshot } from '../../model/snapshot.ts';
-import { isFenced, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
-import { memberName, type VmSet } from '../../model/vm-set.ts';
+import { isActive } from '../../model/backup/backup-job.ts';
+import { memberName, type VmSet } from '../../model/set/vm-set.ts';
+import type { Snapshot } from '../../model/snapshot/snapshot.ts';
+import { isFenced, type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
+import type { Protection, ProtectionChanges } from '../../model/volume/protection.ts';
 import { commandsOf } from '../collection/volumes.ts';
 import type { Command } from '../command.ts';
 import { inForce } from '../in-force.ts';

@@ -4,12 +4,12 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { BackupJob } from '../../model/backup-job.ts';
+import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { ObjectChange } from '../../model/object.ts';
-import type { Snapshot } from '../../model/snapshot.ts';
-import { type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
-import { isHostBound } from '../../model/vm-data.ts';
-import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import type { Snapshot } from '../../model/snapshot/snapshot.ts';
+import { type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
+import { isHostBound } from '../../model/volume/vm-data.ts';
+import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import { type OwnedVolume, volumesOf } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';

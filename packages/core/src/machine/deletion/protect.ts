@@ -1,6 +1,6 @@
 /** Protects a VM against deletion, and lifts that. `guard.ts` enforces it. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
 import { activeJobs } from '../backup/queue.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -1,13 +1,13 @@
 /** Settings that delete nothing now, and lead n3x to delete data later. */
 
-import type { BackupSchedule, ScheduleSettings } from '../../model/backup-schedule.ts';
-import { DEFAULT_RETENTION, type Protection } from '../../model/protection.ts';
-import { keepsLess } from '../../model/retention.ts';
-import type { Snapshot } from '../../model/snapshot.ts';
-import { type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
-import { mayLoseData } from '../../model/vm-data.ts';
-import { projectOf } from '../../model/vm-name.ts';
-import type { VmVolume } from '../../model/volume.ts';
+import type { BackupSchedule, ScheduleSettings } from '../../model/backup/backup-schedule.ts';
+import { keepsLess } from '../../model/snapshot/retention.ts';
+import type { Snapshot } from '../../model/snapshot/snapshot.ts';
+import { type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
+import { DEFAULT_RETENTION, type Protection } from '../../model/volume/protection.ts';
+import { mayLoseData } from '../../model/volume/vm-data.ts';
+import type { VmVolume } from '../../model/volume/volume.ts';
 import { hasLabels } from '../backup/due.ts';
 import { inForce } from '../in-force.ts';
 import { snapshotsOf } from '../snapshot/find.ts';

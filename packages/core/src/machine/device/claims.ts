@@ -2,10 +2,10 @@
  * A VM can lose a device in the log while its process still has it: by an update, or by a failover that leaves it frozen.
  * Its claim then stays with the device until the host releases it. This follows every command, so no rule can forget it.
  */
-import type { Device } from '../../model/device.ts';
-import { claimedDevices, mappingOn } from '../../model/device-uses.ts';
-import { moveOf } from '../../model/move.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { Device } from '../../model/device/device.ts';
+import { claimedDevices, mappingOn } from '../../model/device/device-uses.ts';
+import { moveOf } from '../../model/move/move.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
 

@@ -1,6 +1,6 @@
 /** Commands about devices. */
 import { z } from 'zod';
-import { deviceFields, mappingSchema } from '../../model/device.ts';
+import { deviceFields, mappingSchema } from '../../model/device/device.ts';
 import { nameSchema } from '../../model/names.ts';
 
 const { name, projects } = deviceFields;

@@ -1,8 +1,8 @@
 /** Devices: their mappings, their grants, and the end of former claims. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { DEVICE_HOSTS_MAX, DEVICES_MAX, type Device } from '../../model/device.ts';
-import { deviceType, mappingOn, mappingText, overlap, usedDevices } from '../../model/device-uses.ts';
-import { DEFAULT_PROJECT, projectOf } from '../../model/vm-name.ts';
+import { DEVICE_HOSTS_MAX, DEVICES_MAX, type Device } from '../../model/device/device.ts';
+import { deviceType, mappingOn, mappingText, overlap, usedDevices } from '../../model/device/device-uses.ts';
+import { DEFAULT_PROJECT, projectOf } from '../../model/vm/vm-name.ts';
 import { kind } from '../kind.ts';
 import { Owners } from '../owners.ts';
 import { findProject } from '../project/find.ts';

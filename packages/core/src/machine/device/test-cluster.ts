@@ -1,6 +1,6 @@
 /** A cluster for tests of devices. */
-import type { Mapping } from '../../model/device.ts';
-import type { InlineSource } from '../../model/vm.ts';
+import type { Mapping } from '../../model/device/device.ts';
+import type { InlineSource } from '../../model/vm/vm.ts';
 import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';
 import { SampleCluster, sampleSpec } from '../sample.ts';

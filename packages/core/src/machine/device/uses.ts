@@ -1,10 +1,10 @@
 /** Which VMs use a device, and which may. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type Device, VM_PCI_MAX } from '../../model/device.ts';
-import { claimedDevices, deviceType, sharesOf, usedDevices } from '../../model/device-uses.ts';
-import { moveTargetId } from '../../model/move.ts';
-import type { Vm, VmSpec } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import { type Device, VM_PCI_MAX } from '../../model/device/device.ts';
+import { claimedDevices, deviceType, sharesOf, usedDevices } from '../../model/device/device-uses.ts';
+import { moveTargetId } from '../../model/move/move.ts';
+import type { Vm, VmSpec } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import type { Misfit } from '../placement/fit.ts';
 import { describeMisfit, remedy } from '../placement/fit-text.ts';
 import type { ClusterState } from '../state/state.ts';

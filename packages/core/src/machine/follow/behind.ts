@@ -1,10 +1,10 @@
 /** The hosts and guests that commits have left behind, and which of them can catch up. */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
-import { type Changing, FOLLOWED_OBJECTS_MAX, type Follow, isAmong, type Lag } from '../../model/follow.ts';
-import { type Host, hostLabels } from '../../model/host.ts';
-import { ROLLOUT_HOSTS_MAX } from '../../model/rollout.ts';
-import type { Vm, VmSpec } from '../../model/vm.ts';
-import type { VmSet } from '../../model/vm-set.ts';
+import { type Changing, FOLLOWED_OBJECTS_MAX, type Follow, isAmong, type Lag } from '../../model/follow/follow.ts';
+import { type Host, hostLabels } from '../../model/host/host.ts';
+import { ROLLOUT_HOSTS_MAX } from '../../model/rollout/rollout.ts';
+import type { VmSet } from '../../model/set/vm-set.ts';
+import type { Vm, VmSpec } from '../../model/vm/vm.ts';
 import { findDeclarable } from '../collection/members.ts';
 import { hostsOf } from '../rollout/guard.ts';
 import { setProgress } from '../set/progress.ts';

@@ -1,6 +1,6 @@
 /** The guests that hosts build while a commit waits, so that a broken package shows before anything restarts. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type AheadBuild, type Change, type FollowStep, isChanging } from '../../model/follow.ts';
+import { type AheadBuild, type Change, type FollowStep, isChanging } from '../../model/follow/follow.ts';
 import { findDeclarable, referenceText } from '../collection/members.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';

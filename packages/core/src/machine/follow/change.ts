@@ -8,7 +8,7 @@ import {
   type FollowStep,
   nextStepOf,
   type Watched,
-} from '../../model/follow.ts';
+} from '../../model/follow/follow.ts';
 import { referenceText } from '../collection/members.ts';
 import { clip } from '../state/transaction.ts';
 

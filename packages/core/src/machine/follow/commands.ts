@@ -8,13 +8,13 @@ import {
   followChangesSchema,
   followSettingsSchema,
   namedCommitSchema,
-} from '../../model/follow.ts';
+} from '../../model/follow/follow.ts';
+import { openingSchema } from '../../model/follow/window.ts';
 import { nameSchema as name } from '../../model/names.ts';
-import { systemPathSchema } from '../../model/rollout-host.ts';
+import { systemPathSchema } from '../../model/rollout/rollout-host.ts';
 import { since } from '../../model/since.ts';
-import { keyReferenceSchema, secretHashSchema } from '../../model/user.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
-import { openingSchema } from '../../model/window.ts';
+import { keyReferenceSchema, secretHashSchema } from '../../model/user/user.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { hostId } from '../command-fields.ts';
 
 const message = z.string().max(FOLLOW_TEXT_MAX);

@@ -1,6 +1,6 @@
 /** The ways in which the change of a follow ends, and what the follow remembers of it. */
 import { firstFew } from '../../base/first-few.ts';
-import { shortCommit } from '../../model/branch.ts';
+import { shortCommit } from '../../model/follow/branch.ts';
 import {
   type Changing,
   type CommitPlan,
@@ -12,8 +12,8 @@ import {
   OUTCOMES_MAX,
   type Outcome,
   UNATTENDED_SINCE,
-} from '../../model/follow.ts';
-import { ROLLOUT_HOSTS_MAX } from '../../model/rollout.ts';
+} from '../../model/follow/follow.ts';
+import { ROLLOUT_HOSTS_MAX } from '../../model/rollout/rollout.ts';
 import { declarables, findDeclarable, referenceText } from '../collection/members.ts';
 import { inForce } from '../in-force.ts';
 import { hostsOf, listed } from '../rollout/guard.ts';

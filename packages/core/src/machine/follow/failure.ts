@@ -1,5 +1,5 @@
 /** What goes back when a commit fails: only what has failed, or everything, as the setting `rollback` says. */
-import { shortCommit } from '../../model/branch.ts';
+import { shortCommit } from '../../model/follow/branch.ts';
 import {
   type Change,
   type Changing,
@@ -9,8 +9,8 @@ import {
   isAmong,
   nextStepOf,
   UNATTENDED_SINCE,
-} from '../../model/follow.ts';
-import { hasNewSystem, isTaken } from '../../model/rollout-host.ts';
+} from '../../model/follow/follow.ts';
+import { hasNewSystem, isTaken } from '../../model/rollout/rollout-host.ts';
 import { inForce } from '../in-force.ts';
 import { failuresOf, hostsOf } from '../rollout/guard.ts';
 import { setRollout } from '../rollout/rollout.ts';

@@ -1,6 +1,6 @@
 /** Requests of users about follows. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { shortCommit } from '../../model/branch.ts';
+import { shortCommit } from '../../model/follow/branch.ts';
 import {
   FOLLOWS_MAX,
   type Follow,
@@ -11,8 +11,8 @@ import {
   lastFailure,
   needsApproval,
   UNATTENDED_SINCE,
-} from '../../model/follow.ts';
-import { DAY_MS, keyIdOf } from '../../model/user.ts';
+} from '../../model/follow/follow.ts';
+import { DAY_MS, keyIdOf } from '../../model/user/user.ts';
 import { inForce } from '../in-force.ts';
 import { same } from '../state/difference.ts';
 import { inOrder } from '../state/in-order.ts';

@@ -1,8 +1,8 @@
 /** Whether the objects of a step have become what the step asked for. */
-import type { Change, Watched } from '../../model/follow.ts';
-import { SWITCHING } from '../../model/switching.ts';
-import { isHalted, type Vm } from '../../model/vm.ts';
-import { templateRevision, type VmSet } from '../../model/vm-set.ts';
+import type { Change, Watched } from '../../model/follow/follow.ts';
+import { SWITCHING } from '../../model/follow/switching.ts';
+import { templateRevision, type VmSet } from '../../model/set/vm-set.ts';
+import { isHalted, type Vm } from '../../model/vm/vm.ts';
 import { findDeclarable, isDeleting, type Reference } from '../collection/members.ts';
 import { isAvailable, setProgress, whatSetWaitsFor } from '../set/progress.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -1,6 +1,7 @@
 /** What a follow needs to know about a VM or a set: whether it is well, and whether it has rolled back. */
-import { isHalted, type Vm, type VmSpec } from '../../model/vm.ts';
-import type { VmSet } from '../../model/vm-set.ts';
+
+import type { VmSet } from '../../model/set/vm-set.ts';
+import { isHalted, type Vm, type VmSpec } from '../../model/vm/vm.ts';
 import { type Declarable, isDeleting, settingsDigest } from '../collection/members.ts';
 import { isAvailable, setProgress } from '../set/progress.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -3,7 +3,7 @@
  * waiting.
  */
 import { firstFew } from '../../base/first-few.ts';
-import { shortCommit } from '../../model/branch.ts';
+import { shortCommit } from '../../model/follow/branch.ts';
 import {
   type Change,
   type Changing,
@@ -13,10 +13,10 @@ import {
   needsApproval,
   nextStepOf,
   UNATTENDED_SINCE,
-} from '../../model/follow.ts';
-import { isFinished, type Rollout } from '../../model/rollout.ts';
-import { isThrough } from '../../model/rollout-host.ts';
-import { windowText } from '../../model/window.ts';
+} from '../../model/follow/follow.ts';
+import { windowText } from '../../model/follow/window.ts';
+import { isFinished, type Rollout } from '../../model/rollout/rollout.ts';
+import { isThrough } from '../../model/rollout/rollout-host.ts';
 import { referenceText } from '../collection/members.ts';
 import { inForce } from '../in-force.ts';
 import { isWindowOpen } from '../rollout/followed.ts';

@@ -1,7 +1,7 @@
 /** The steps of the leader. `apply` decides each of them again by the state, whatever the leader believed. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
-import { pinned, shortCommit } from '../../model/branch.ts';
+import { pinned, shortCommit } from '../../model/follow/branch.ts';
 import {
   type Change,
   type Changing,
@@ -12,7 +12,7 @@ import {
   isChanging,
   type NamedCommit,
   UNATTENDED_SINCE,
-} from '../../model/follow.ts';
+} from '../../model/follow/follow.ts';
 import { levelOf } from '../../model/note.ts';
 import { referenceText } from '../collection/members.ts';
 import { inForce } from '../in-force.ts';

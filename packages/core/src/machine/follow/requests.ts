@@ -3,9 +3,15 @@
  * moves the follow on, so each request takes effect once. It checks the real effects against the window and the approval.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Stamp } from '../../model/actor.ts';
-import { type Changing, type FollowItem, type FollowStep, isChanging, type Watched } from '../../model/follow.ts';
-import { vmVolumes } from '../../model/vm.ts';
+import {
+  type Changing,
+  type FollowItem,
+  type FollowStep,
+  isChanging,
+  type Watched,
+} from '../../model/follow/follow.ts';
+import type { Stamp } from '../../model/user/actor.ts';
+import { vmVolumes } from '../../model/vm/vm.ts';
 import type { CollectionApply, Item } from '../collection/commands.ts';
 import { type Effects, effectsOf, removes } from '../collection/effects.ts';
 import { type Declarable, declarationOf, findDeclarable } from '../collection/members.ts';

@@ -1,7 +1,7 @@
 /** A guest that is unwell before its step says nothing about a commit. It gets its declaration, and the commit goes on. */
-import { type Change, type Changing, type FollowStep, isAmong, UNATTENDED_SINCE } from '../../model/follow.ts';
-import { hasNewSystem } from '../../model/rollout-host.ts';
-import type { Vm } from '../../model/vm.ts';
+import { type Change, type Changing, type FollowStep, isAmong, UNATTENDED_SINCE } from '../../model/follow/follow.ts';
+import { hasNewSystem } from '../../model/rollout/rollout-host.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { type Declarable, findDeclarable } from '../collection/members.ts';
 import { inForce } from '../in-force.ts';
 import { hostOf } from '../rollout/guard.ts';

@@ -1,5 +1,5 @@
 /** The hosts with the role `agent`. */
-import type { Host } from '../../model/host.ts';
+import type { Host } from '../../model/host/host.ts';
 import { memo } from '../state/memo.ts';
 
 /** Their ids. */

@@ -1,16 +1,16 @@
 /** Commands about hosts and their join tokens. */
 
 import { z } from 'zod';
-import { witnessIdsSchema } from '../../model/divergence.ts';
-import { drainModeSchema, drainOutcomeSchema, drainParallelSchema } from '../../model/drain.ts';
-import { hostFactsSchema, hostRoleSchema, hostSettingsSchema } from '../../model/host.ts';
-import { hostTroubleSchema } from '../../model/host-trouble.ts';
+import { witnessIdsSchema } from '../../model/cluster/divergence.ts';
+import { refusalSchema } from '../../model/cluster/refusal.ts';
+import { drainModeSchema, drainOutcomeSchema, drainParallelSchema } from '../../model/host/drain.ts';
+import { hostFactsSchema, hostRoleSchema, hostSettingsSchema } from '../../model/host/host.ts';
+import { hostTroubleSchema } from '../../model/host/host-trouble.ts';
+import { powerMethodSchema } from '../../model/host/power-method.ts';
+import { restartCauseSchema } from '../../model/host/restarting.ts';
 import { labelChangesSchema, nameSchema } from '../../model/names.ts';
-import { powerMethodSchema } from '../../model/power-method.ts';
-import { refusalSchema } from '../../model/refusal.ts';
-import { restartCauseSchema } from '../../model/restarting.ts';
 import { since } from '../../model/since.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { hostId, uid } from '../command-fields.ts';
 
 const peerId = z.string().min(1).max(128);

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { keyIdOf } from '../../model/user.ts';
+import { keyIdOf } from '../../model/user/user.ts';
 import type { Command } from '../command.ts';
 import { SampleCluster } from '../sample.ts';
 

@@ -1,8 +1,8 @@
 /** Former hosts, and what a compromised one takes with it. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { FORMER_HOSTS_MAX, type FormerHost } from '../../model/cluster.ts';
-import { principalOf } from '../../model/user.ts';
-import type { Vm } from '../../model/vm.ts';
+import { FORMER_HOSTS_MAX, type FormerHost } from '../../model/cluster/cluster.ts';
+import { principalOf } from '../../model/user/user.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { targetReaders } from '../secret/readers.ts';
 import { exposeSecrets } from '../secret/wraps.ts';
 import { same } from '../state/difference.ts';

@@ -1,6 +1,6 @@
 /** Records which hosts have another state than the others, and the requests that give them a fresh one. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Host } from '../../model/host.ts';
+import type { Host } from '../../model/host/host.ts';
 import { aboutHost } from '../about.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -1,9 +1,9 @@
 /** Draining hosts. The leader decides which VM moves when, one at a time. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type Drain, isDraining } from '../../model/drain.ts';
-import type { Host } from '../../model/host.ts';
-import { isLeaving, moveOf } from '../../model/move.ts';
-import type { Vm } from '../../model/vm.ts';
+import { type Drain, isDraining } from '../../model/host/drain.ts';
+import type { Host } from '../../model/host/host.ts';
+import { isLeaving, moveOf } from '../../model/move/move.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { aboutHost } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { giveUp } from '../move/moving.ts';

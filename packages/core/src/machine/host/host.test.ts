@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { ClusterSettings } from '../../model/cluster.ts';
-import { hostLabels, hostZone } from '../../model/host.ts';
+import type { ClusterSettings } from '../../model/cluster/cluster.ts';
+import { hostLabels, hostZone } from '../../model/host/host.ts';
 import { applyConfState, applyProposal } from '../apply.ts';
 import type { Command } from '../command.ts';
 import { checkInvariants } from '../invariants.ts';

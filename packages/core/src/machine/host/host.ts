@@ -2,13 +2,13 @@
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Cluster, Token } from '../../model/cluster.ts';
-import { type Host, type HostFacts, hostLabels, SET_ASIDE_MAX } from '../../model/host.ts';
-import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
-import { holderLimitMs, leaderLimitMs, leaseTimingOf } from '../../model/lease-timing.ts';
+import type { Cluster, Token } from '../../model/cluster/cluster.ts';
+import { type Host, type HostFacts, hostLabels, SET_ASIDE_MAX } from '../../model/host/host.ts';
+import { TROUBLE_TEXT } from '../../model/host/host-trouble-text.ts';
+import { holderLimitMs, leaderLimitMs, leaseTimingOf } from '../../model/host/lease-timing.ts';
 import { LABELS_MAX, type Labels } from '../../model/names.ts';
-import { poolFailure, poolHealth } from '../../model/pool.ts';
-import { setAsideText } from '../../model/set-aside-text.ts';
+import { poolFailure, poolHealth } from '../../model/volume/pool.ts';
+import { setAsideText } from '../../model/volume/set-aside-text.ts';
 import { aboutHost } from '../about.ts';
 import { reads } from '../format-range.ts';
 import type { Entry } from '../kind.ts';

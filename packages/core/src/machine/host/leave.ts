@@ -2,9 +2,9 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
-import type { Host } from '../../model/host.ts';
-import { withoutMove } from '../../model/move.ts';
-import { isFenced, type Vm, vmVolumes, withoutProcess } from '../../model/vm.ts';
+import type { Host } from '../../model/host/host.ts';
+import { withoutMove } from '../../model/move/move.ts';
+import { isFenced, type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
 import { aboutHost } from '../about.ts';
 import { restoreAdvice } from '../backup/record.ts';
 import { inForce } from '../in-force.ts';

@@ -1,5 +1,5 @@
 /** Keeps the membership of hosts in step with the Raft configuration. */
-import type { Host, Membership } from '../../model/host.ts';
+import type { Host, Membership } from '../../model/host/host.ts';
 import type { ConfState } from '../../raft/types.ts';
 import type { ClusterState } from '../state/state.ts';
 import { type Changes, Transaction } from '../state/transaction.ts';

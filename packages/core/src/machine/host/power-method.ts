@@ -1,6 +1,6 @@
 /** Stores how the power of a host is switched. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { PowerMethod } from '../../model/power-method.ts';
+import type { PowerMethod } from '../../model/host/power-method.ts';
 import { aboutHost } from '../about.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';

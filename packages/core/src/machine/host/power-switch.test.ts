@@ -1,6 +1,6 @@
 import t from 'tap';
 import { assert } from '../../base/assert.ts';
-import type { PowerMethod } from '../../model/power-method.ts';
+import type { PowerMethod } from '../../model/host/power-method.ts';
 import { COMMAND_SINCE } from '../command-since.ts';
 import { SampleCluster, sampleFacts, sampleSettings } from '../sample.ts';
 import { sampleRecipient, sampleSecret } from '../test-arbitrary-secrets.ts';

@@ -1,7 +1,7 @@
 /** Decides about a user's order to switch the power of a host. Fencing never depends on it. */
-import type { Host } from '../../model/host.ts';
-import { moveTargetId } from '../../model/move.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { Host } from '../../model/host/host.ts';
+import { moveTargetId } from '../../model/move/move.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { listed } from '../rollout/guard.ts';
 import type { ClusterState } from '../state/state.ts';
 import { rebootObstacle } from './reboot-obstacle.ts';

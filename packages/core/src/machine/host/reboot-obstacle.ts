@@ -1,6 +1,6 @@
 /** Whether the quorum and rollouts can spare a host that a user takes down. */
-import type { Host } from '../../model/host.ts';
-import { isTaken } from '../../model/rollout-host.ts';
+import type { Host } from '../../model/host/host.ts';
+import { isTaken } from '../../model/rollout/rollout-host.ts';
 import { whyUnbootable } from '../netboot/trials.ts';
 import { hostOf, whyNeeded } from '../rollout/guard.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -1,9 +1,9 @@
 /** Planned restarts of a host's n3xd, from the promise of a restart lease until it is over. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { restartLimits } from '../../model/restart-lease.ts';
-import type { RestartCause } from '../../model/restarting.ts';
-import { isWatched } from '../../model/vm.ts';
+import { restartLimits } from '../../model/host/restart-lease.ts';
+import type { RestartCause } from '../../model/host/restarting.ts';
+import { isWatched } from '../../model/vm/vm.ts';
 import { aboutHost } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import { stopWaitSeconds } from '../start-order/graph.ts';

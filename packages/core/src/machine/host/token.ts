@@ -1,6 +1,6 @@
 /** Join tokens. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Token } from '../../model/cluster.ts';
+import type { Token } from '../../model/cluster/cluster.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';

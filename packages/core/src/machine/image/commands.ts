@@ -6,9 +6,9 @@ import {
   imageProblemSchema,
   imageProgressSchema,
   imageRequestSchema,
-} from '../../model/image.ts';
+} from '../../model/image/image.ts';
 import { nameSchema } from '../../model/names.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { hostId } from '../command-fields.ts';
 
 const image = { name: vmNameSchema, id: imageIdSchema };

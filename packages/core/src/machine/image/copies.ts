@@ -6,7 +6,7 @@ import {
   type Image,
   type ImageCopy,
   shownSource,
-} from '../../model/image.ts';
+} from '../../model/image/image.ts';
 import { dataRefusal } from '../project/quota.ts';
 import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';

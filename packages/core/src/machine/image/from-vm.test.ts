@@ -1,8 +1,8 @@
 import t from 'tap';
 import { contentNeeds } from '../../access/needs.ts';
 import { reconcileImages } from '../../host/images/reconcile.ts';
-import { imageState } from '../../model/image.ts';
-import { vmSpecSchema, vmVolumes } from '../../model/vm.ts';
+import { imageState } from '../../model/image/image.ts';
+import { vmSpecSchema, vmVolumes } from '../../model/vm/vm.ts';
 import { newVmNotes } from '../../notes/new-vm.ts';
 import { notesOn } from '../../notes/notes.ts';
 import { expiredTemplates, templatesFor } from '../backup/templates.ts';

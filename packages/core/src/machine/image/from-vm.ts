@@ -3,13 +3,13 @@
  * image, and the snapshot expires afterwards.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { isMachineVolume } from '../../model/boot-limits.ts';
-import type { Host } from '../../model/host.ts';
-import type { Image, ImageMachine, ImageSource } from '../../model/image.ts';
-import { holds, isPending, snapshotId } from '../../model/snapshot.ts';
-import { type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
-import type { VmVolume } from '../../model/volume.ts';
+import type { Host } from '../../model/host/host.ts';
+import type { Image, ImageMachine, ImageSource } from '../../model/image/image.ts';
+import { holds, isPending, snapshotId } from '../../model/snapshot/snapshot.ts';
+import { isMachineVolume } from '../../model/vm/boot-limits.ts';
+import { type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
+import type { VmVolume } from '../../model/volume/volume.ts';
 import { holdersOf, unknownSnapshot } from '../snapshot/find.ts';
 import { requestSnapshot, snapshotProblem } from '../snapshot/request.ts';
 import { partOf, sourceProblem } from '../snapshot/restore.ts';

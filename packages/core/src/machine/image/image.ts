@@ -2,11 +2,11 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
-import type { Host } from '../../model/host.ts';
-import { type Image, type ImageCopy, type ImageRequest, imageNameFor, imageState } from '../../model/image.ts';
-import { neededImages, newUses } from '../../model/image-uses.ts';
-import { poolNames } from '../../model/pool.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import type { Host } from '../../model/host/host.ts';
+import { type Image, type ImageCopy, type ImageRequest, imageNameFor, imageState } from '../../model/image/image.ts';
+import { neededImages, newUses } from '../../model/image/image-uses.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
+import { poolNames } from '../../model/volume/pool.ts';
 import { aboutVm } from '../about.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';

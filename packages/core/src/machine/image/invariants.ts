@@ -1,8 +1,8 @@
 /** Invariants of images. They are written from the rules, independently of `apply`. */
-import { imageNameFor } from '../../model/image.ts';
-import { neededImages } from '../../model/image-uses.ts';
+import { imageNameFor } from '../../model/image/image.ts';
+import { neededImages } from '../../model/image/image-uses.ts';
 import type { ObjectChange } from '../../model/object.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import { Owners } from '../owners.ts';
 import { findProject } from '../project/find.ts';
 import { same } from '../state/difference.ts';

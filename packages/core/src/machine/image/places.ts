@@ -1,8 +1,8 @@
 /** The hosts and pools that can take an image. */
-import type { Host } from '../../model/host.ts';
-import { copyOn, type Image, imageState } from '../../model/image.ts';
-import { poolEngine } from '../../model/mirror.ts';
-import { poolAbilities, poolFailure, poolNames } from '../../model/pool.ts';
+import type { Host } from '../../model/host/host.ts';
+import { copyOn, type Image, imageState } from '../../model/image/image.ts';
+import { poolEngine } from '../../model/mirror/mirror.ts';
+import { poolAbilities, poolFailure, poolNames } from '../../model/volume/pool.ts';
 import type { ClusterState } from '../state/state.ts';
 import { freeMib } from '../volume/room.ts';
 

@@ -2,9 +2,9 @@
 import { assert } from '../../base/assert.ts';
 import { ImageControl } from '../../control/images.ts';
 import { reconcileImages } from '../../host/images/reconcile.ts';
-import type { Image, ImageContent, ImageRequest } from '../../model/image.ts';
-import type { PoolSettings } from '../../model/pool.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { Image, ImageContent, ImageRequest } from '../../model/image/image.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import type { PoolSettings } from '../../model/volume/pool.ts';
 import type { ObservedImage } from '../../ports/images.ts';
 import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';

@@ -1,14 +1,14 @@
 /** Who needs an image, and whether it suits them. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { IMAGES_MAX, type Image, type ImageSource, imageNameFor, imageState } from '../../model/image.ts';
-import { isCatalogueRef, shownUrl } from '../../model/image-names.ts';
-import { type ImageUse, neededImages } from '../../model/image-uses.ts';
-import { poolEngine } from '../../model/mirror.ts';
-import { poolNames } from '../../model/pool.ts';
+import { IMAGES_MAX, type Image, type ImageSource, imageNameFor, imageState } from '../../model/image/image.ts';
+import { isCatalogueRef, shownUrl } from '../../model/image/image-names.ts';
+import { type ImageUse, neededImages } from '../../model/image/image-uses.ts';
+import { poolEngine } from '../../model/mirror/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { projectOf, vmNameSchema } from '../../model/vm-name.ts';
-import { DEFAULT_POOL } from '../../model/volume.ts';
+import { projectOf, vmNameSchema } from '../../model/vm/vm-name.ts';
+import { poolNames } from '../../model/volume/pool.ts';
+import { DEFAULT_POOL } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import { OLD_HOSTS_TEXT } from '../mirror/awaited.ts';
 import type { ClusterState } from '../state/state.ts';

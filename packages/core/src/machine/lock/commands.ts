@@ -1,6 +1,6 @@
 /** Commands about locks. */
 import { z } from 'zod';
-import { lockHolderSchema, lockReasonSchema, lockSlotsSchema, lockTtlSchema } from '../../model/lock.ts';
+import { lockHolderSchema, lockReasonSchema, lockSlotsSchema, lockTtlSchema } from '../../model/lock/lock.ts';
 import { nameSchema } from '../../model/names.ts';
 import { since } from '../../model/since.ts';
 import { hostId } from '../command-fields.ts';

@@ -1,5 +1,5 @@
 /** Invariants of locks. They are written from the rules, independently of `apply`. */
-import { LOCK_LIMIT, LOCK_WAITERS_MAX, type Lock } from '../../model/lock.ts';
+import { LOCK_LIMIT, LOCK_WAITERS_MAX, type Lock } from '../../model/lock/lock.ts';
 import type { ObjectChange } from '../../model/object.ts';
 import type { ClusterState } from '../state/state.ts';
 

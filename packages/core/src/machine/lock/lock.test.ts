@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { Lock } from '../../model/lock.ts';
-import { LOCK_LIMIT, LOCK_WAITERS_MAX } from '../../model/lock.ts';
+import type { Lock } from '../../model/lock/lock.ts';
+import { LOCK_LIMIT, LOCK_WAITERS_MAX } from '../../model/lock/lock.ts';
 import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';
 import { checkInvariants, checkStep } from '../invariants.ts';

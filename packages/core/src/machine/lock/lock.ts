@@ -2,7 +2,7 @@
  * Locks: acquire, renew, release, break and expire. Each frees at most one slot, so no two holders get the same token.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { LOCK_WAITERS_MAX, type Lock, type LockHold, type LockWaiter } from '../../model/lock.ts';
+import { LOCK_WAITERS_MAX, type Lock, type LockHold, type LockWaiter } from '../../model/lock/lock.ts';
 import { whyNeeded } from '../rollout/guard.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, type Verdict } from '../verdict.ts';

@@ -1,9 +1,9 @@
 /** The slots of locks: their holders, the queue, and the slots that rollouts take for their hosts. */
 import { firstFew } from '../../base/first-few.ts';
-import { LOCK_LIMIT, type Lock, type LockHold } from '../../model/lock.ts';
-import { LOCK_TTL_MS_RANGE } from '../../model/lock-timing.ts';
-import type { Rollout } from '../../model/rollout.ts';
-import type { RolloutHost } from '../../model/rollout-host.ts';
+import { LOCK_LIMIT, type Lock, type LockHold } from '../../model/lock/lock.ts';
+import { LOCK_TTL_MS_RANGE } from '../../model/lock/lock-timing.ts';
+import type { Rollout } from '../../model/rollout/rollout.ts';
+import type { RolloutHost } from '../../model/rollout/rollout-host.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 

@@ -1,9 +1,9 @@
 /** Volumes that wait for their mirror, or for its first content. */
 
-import { poolEngine } from '../../model/mirror.ts';
-import type { PoolFacts } from '../../model/pool.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import type { VmVolume } from '../../model/volume.ts';
+import { poolEngine } from '../../model/mirror/mirror.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import type { PoolFacts } from '../../model/volume/pool.ts';
+import type { VmVolume } from '../../model/volume/volume.ts';
 import { jobFilling } from '../backup/queue.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';

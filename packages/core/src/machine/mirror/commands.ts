@@ -1,8 +1,8 @@
 /** Commands about mirrors. Hosts propose all but one of them. */
 import { z } from 'zod';
-import { cephClientSchema, mirrorAddressSchema, mirrorNameSchema } from '../../model/mirror.ts';
+import { cephClientSchema, mirrorAddressSchema, mirrorNameSchema } from '../../model/mirror/mirror.ts';
 import { nameSchema } from '../../model/names.ts';
-import { volumeUidSchema } from '../../model/volume.ts';
+import { volumeUidSchema } from '../../model/volume/volume.ts';
 import { epoch, hostId } from '../command-fields.ts';
 
 const name = mirrorNameSchema;

@@ -1,5 +1,5 @@
 /** The comparisons of both images of a DRBD mirror, and the differences that they find. */
-import type { Mirror } from '../../model/mirror.ts';
+import type { Mirror } from '../../model/mirror/mirror.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
 import type { MirrorCommand } from './commands.ts';

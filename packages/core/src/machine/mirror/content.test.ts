@@ -2,7 +2,7 @@
 import t from 'tap';
 import { openingToRead } from '../../host/mirrors/content-step.ts';
 import { mirrorHold } from '../../host/mirrors/start-hold.ts';
-import { canTakeOver, type MirrorEngine } from '../../model/mirror.ts';
+import { canTakeOver, type MirrorEngine } from '../../model/mirror/mirror.ts';
 import { inPlaceProblem } from '../backup/in-place.ts';
 import { sampleFacts } from '../sample.ts';
 import { canBeTaken } from '../snapshot/keeping.ts';

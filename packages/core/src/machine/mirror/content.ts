@@ -3,8 +3,8 @@
  * open device. No guest starts and no other host takes over until the log calls it whole.
  * See docs/internals/decisions/mirror-copies.md.
  */
-import { vmVolumes } from '../../model/vm.ts';
-import type { VmVolume } from '../../model/volume.ts';
+import { vmVolumes } from '../../model/vm/vm.ts';
+import type { VmVolume } from '../../model/volume/volume.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
 import { applyVolumeRestored } from '../volume/settings.ts';

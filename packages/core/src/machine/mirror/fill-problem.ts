@@ -1,8 +1,8 @@
 /** Decides in advance whether a restore or a clone can get its mirrors. */
-import type { Host } from '../../model/host.ts';
-import { poolEngine } from '../../model/mirror.ts';
-import type { Vm } from '../../model/vm.ts';
-import type { VmVolume } from '../../model/volume.ts';
+import type { Host } from '../../model/host/host.ts';
+import { poolEngine } from '../../model/mirror/mirror.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import type { VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { choosePairing } from './pair.ts';

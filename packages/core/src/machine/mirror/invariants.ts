@@ -1,6 +1,6 @@
 /** Invariants of mirrors. They are written from the rules, independently of `apply`. */
-import { vmVolumes } from '../../model/vm.ts';
-import type { StoredVolume, VmVolume } from '../../model/volume.ts';
+import { vmVolumes } from '../../model/vm/vm.ts';
+import type { StoredVolume, VmVolume } from '../../model/volume/volume.ts';
 import type { ClusterState } from '../state/state.ts';
 
 function checkLink(state: ClusterState, volume: VmVolume | StoredVolume, found: string[]): void {

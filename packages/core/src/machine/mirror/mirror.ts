@@ -1,6 +1,6 @@
 /** The reports of hosts about their mirrors: peers in sync, openings for writing, and deletions. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type Mirror, type MirrorMember, poolEngine } from '../../model/mirror.ts';
+import { type Mirror, type MirrorMember, poolEngine } from '../../model/mirror/mirror.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';

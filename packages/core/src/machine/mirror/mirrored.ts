@@ -1,10 +1,10 @@
 /** Finds a mirror together with its volume, and changes that volume wherever it is stored. */
 
-import type { Mirror, VolumeMirror } from '../../model/mirror.ts';
-import { streamOf } from '../../model/move.ts';
-import { isPending } from '../../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import type { StoredVolume, VmVolume, VolumePlace } from '../../model/volume.ts';
+import type { Mirror, VolumeMirror } from '../../model/mirror/mirror.ts';
+import { streamOf } from '../../model/move/move.ts';
+import { isPending } from '../../model/snapshot/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import type { StoredVolume, VmVolume, VolumePlace } from '../../model/volume/volume.ts';
 import { snapshotsOf } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';

@@ -1,7 +1,7 @@
 /** Creates mirrors: chooses the peer, and allocates the port and the minor number. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type Host, hostZone } from '../../model/host.ts';
+import { type Host, hostZone } from '../../model/host/host.ts';
 import {
   FIRST_MINOR,
   MIRROR_PORTS,
@@ -9,12 +9,12 @@ import {
   mirrorAddressSchema,
   mirrorName,
   poolEngine,
-} from '../../model/mirror.ts';
-import { poolCapacity, poolFailure } from '../../model/pool.ts';
+} from '../../model/mirror/mirror.ts';
+import { withRoom } from '../../model/placement/reservation.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { withRoom } from '../../model/reservation.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import type { StoredVolume, VmVolume } from '../../model/volume.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { poolCapacity, poolFailure } from '../../model/volume/pool.ts';
+import type { StoredVolume, VmVolume } from '../../model/volume/volume.ts';
 import type { Entry } from '../kind.ts';
 import { isLasting, misfits } from '../placement/fit.ts';
 import type { ClusterState } from '../state/state.ts';

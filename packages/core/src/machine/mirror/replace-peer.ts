@@ -1,9 +1,9 @@
 /** A user gives the DRBD volumes of a VM another peer. This only notes the wish, and the volumes' host carries it out. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Host } from '../../model/host.ts';
-import { FORMER_PEERS_MAX } from '../../model/mirror.ts';
+import type { Host } from '../../model/host/host.ts';
+import { FORMER_PEERS_MAX } from '../../model/mirror/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';

@@ -2,10 +2,10 @@
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Host } from '../../model/host.ts';
-import { canTakeOver, poolEngine, type VolumeMirror } from '../../model/mirror.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import type { StoredVolume, VmVolume } from '../../model/volume.ts';
+import type { Host } from '../../model/host/host.ts';
+import { canTakeOver, poolEngine, type VolumeMirror } from '../../model/mirror/mirror.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import type { StoredVolume, VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';

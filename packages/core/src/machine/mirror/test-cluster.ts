@@ -2,8 +2,8 @@
 import type { Part } from '../../host/mirrors/comparison.ts';
 import type { Growth } from '../../host/mirrors/growth.ts';
 import { reconcileMirrors } from '../../host/mirrors/reconcile.ts';
-import type { MirrorEngine } from '../../model/mirror.ts';
-import type { VmSpecInput } from '../../model/vm.ts';
+import type { MirrorEngine } from '../../model/mirror/mirror.ts';
+import type { VmSpecInput } from '../../model/vm/vm.ts';
 import type { ObservedMirror } from '../../ports/mirrors.ts';
 import { applyConfState } from '../apply.ts';
 import type { Command } from '../command.ts';

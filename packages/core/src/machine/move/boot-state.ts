@@ -1,5 +1,7 @@
 /** Chooses the CPU on which a guest boots: its user's, or the best one with which it can move live. */
 
+import { hostLabels } from '../../model/host/host.ts';
+import { type BootState, EMULATED, type Processor } from '../../model/move/live.ts';
 import {
   CET,
   CPU_LEVELS,
@@ -10,14 +12,12 @@ import {
   offersFlag,
   PLAIN_MODEL,
   parseCpu,
-} from '../../model/cpu-choice.ts';
-import { isNameable, wholeOf } from '../../model/cpu-features.ts';
-import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS } from '../../model/cpu-names.ts';
-import { hardwareOf } from '../../model/hardware-revision.ts';
-import { hostLabels } from '../../model/host.ts';
-import { BASIC_HYPER_V, furtherHyperV, isEnlightenment, withNeeds } from '../../model/hyper-v.ts';
-import { type BootState, EMULATED, type Processor } from '../../model/live.ts';
-import { bootOf, type Vm } from '../../model/vm.ts';
+} from '../../model/placement/cpu-choice.ts';
+import { isNameable, wholeOf } from '../../model/placement/cpu-features.ts';
+import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS } from '../../model/placement/cpu-names.ts';
+import { hardwareOf } from '../../model/vm/hardware-revision.ts';
+import { BASIC_HYPER_V, furtherHyperV, isEnlightenment, withNeeds } from '../../model/vm/hyper-v.ts';
+import { bootOf, type Vm } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 import { isMovable, vendorOf } from './obstacles.ts';
 

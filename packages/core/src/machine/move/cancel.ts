@@ -1,7 +1,7 @@
 /** A user cancels the move of a VM. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { isDraining } from '../../model/drain.ts';
-import { displacedBy, moveOf } from '../../model/move.ts';
+import { isDraining } from '../../model/host/drain.ts';
+import { displacedBy, moveOf } from '../../model/move/move.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
 import type { MoveCommand } from './commands.ts';

@@ -1,11 +1,11 @@
 /** Commands that move VMs between hosts. */
 import { z } from 'zod';
-import { liveProgressSchema, MOVE_WISHES } from '../../model/live.ts';
-import { moveCauseSchema, TOGETHER_MAX } from '../../model/move.ts';
+import { liveProgressSchema, MOVE_WISHES } from '../../model/move/live.ts';
+import { moveCauseSchema, TOGETHER_MAX } from '../../model/move/move.ts';
+import { weighingSchema } from '../../model/placement/weighing.ts';
 import { since } from '../../model/since.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
-import { volumeUidSchema } from '../../model/volume.ts';
-import { weighingSchema } from '../../model/weighing.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
+import { volumeUidSchema } from '../../model/volume/volume.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
 /** Maximum number of VMs that one plan moves. */

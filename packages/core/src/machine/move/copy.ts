@@ -4,10 +4,10 @@
  * where they were.
  */
 import { assert } from '../../base/assert.ts';
-import { type Move, withoutMove } from '../../model/move.ts';
+import { type Move, withoutMove } from '../../model/move/move.ts';
 import { roughSizeMib } from '../../model/quantity.ts';
-import { type Vm, vmVolumes, withoutProcess } from '../../model/vm.ts';
-import type { VmVolume } from '../../model/volume.ts';
+import { type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
+import type { VmVolume } from '../../model/volume/volume.ts';
 import { hostNameOf } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import { assign, unfit } from '../placement/assign.ts';

@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { MoveCause } from '../../model/move.ts';
-import type { VmSpecInput } from '../../model/vm.ts';
+import type { MoveCause } from '../../model/move/move.ts';
+import type { VmSpecInput } from '../../model/vm/vm.ts';
 import type { CommandResult } from '../command-result.ts';
 import { JudgedCluster } from '../test-judged.ts';
 

@@ -4,13 +4,13 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Cluster } from '../../model/cluster.ts';
-import { boundText } from '../../model/data-place-text.ts';
-import { isDraining } from '../../model/drain.ts';
-import type { Host } from '../../model/host.ts';
-import { liveText } from '../../model/live-text.ts';
-import { displacedBy, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move.ts';
-import { type Vm, withoutProcess } from '../../model/vm.ts';
+import type { Cluster } from '../../model/cluster/cluster.ts';
+import { isDraining } from '../../model/host/drain.ts';
+import type { Host } from '../../model/host/host.ts';
+import { liveText } from '../../model/move/live-text.ts';
+import { displacedBy, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move/move.ts';
+import { type Vm, withoutProcess } from '../../model/vm/vm.ts';
+import { boundText } from '../../model/volume/data-place-text.ts';
 import { aboutVm, hostNameOf } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { assign, unfit } from '../placement/assign.ts';

@@ -1,11 +1,11 @@
 /** Shared rules for moving VMs: which VMs must stay, what counts where, and how a move is cancelled. */
 
-import { boundText } from '../../model/data-place-text.ts';
-import { foreignRunnerText } from '../../model/foreign-runner-text.ts';
-import { type Host, hostZone } from '../../model/host.ts';
-import { isLeaving, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move.ts';
-import { type Vm, vmVolumes, withoutProcess } from '../../model/vm.ts';
-import { awaitsTakeOver, isDisposable } from '../../model/vm-data.ts';
+import { type Host, hostZone } from '../../model/host/host.ts';
+import { isLeaving, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move/move.ts';
+import { foreignRunnerText } from '../../model/vm/foreign-runner-text.ts';
+import { type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
+import { boundText } from '../../model/volume/data-place-text.ts';
+import { awaitsTakeOver, isDisposable } from '../../model/volume/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import { replicaPlan } from '../snapshot/replicas.ts';
 import { type Loads, withoutVm } from '../state/occupancy.ts';

@@ -1,19 +1,19 @@
 /** What rules a live migration out. Each reason is a text to follow "because". */
 
-import { CDROM_FAILED, CHANGING_CDROM, EFI_VOLUME, TPM_VOLUME } from '../../model/boot-limits.ts';
-import { flagsText, offersFlag } from '../../model/cpu-choice.ts';
-import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS, KERNEL_FLAGS } from '../../model/cpu-names.ts';
-import { dataPlaceText } from '../../model/data-place-text.ts';
-import { FROZEN } from '../../model/frozen.ts';
-import { FIRST_HARDWARE, hardwareOf, NEWEST_HARDWARE } from '../../model/hardware-revision.ts';
-import type { Host } from '../../model/host.ts';
-import { type BootState, EMULATED, type Processor } from '../../model/live.ts';
-import { canTakeOver } from '../../model/mirror.ts';
-import { activeRunner } from '../../model/switching.ts';
-import { isRenaming, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
-import { SPEC_OBSTACLES, type SpecObstacle } from '../../model/vm-fields/field.ts';
-import { VM_FIELDS } from '../../model/vm-fields/table.ts';
-import { wantedBuild } from '../../model/wanted-build.ts';
+import { activeRunner } from '../../model/follow/switching.ts';
+import type { Host } from '../../model/host/host.ts';
+import { canTakeOver } from '../../model/mirror/mirror.ts';
+import { type BootState, EMULATED, type Processor } from '../../model/move/live.ts';
+import { flagsText, offersFlag } from '../../model/placement/cpu-choice.ts';
+import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS, KERNEL_FLAGS } from '../../model/placement/cpu-names.ts';
+import { CDROM_FAILED, CHANGING_CDROM, EFI_VOLUME, TPM_VOLUME } from '../../model/vm/boot-limits.ts';
+import { SPEC_OBSTACLES, type SpecObstacle } from '../../model/vm/fields/field.ts';
+import { VM_FIELDS } from '../../model/vm/fields/table.ts';
+import { FROZEN } from '../../model/vm/frozen.ts';
+import { FIRST_HARDWARE, hardwareOf, NEWEST_HARDWARE } from '../../model/vm/hardware-revision.ts';
+import { isRenaming, type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
+import { wantedBuild } from '../../model/vm/wanted-build.ts';
+import { dataPlaceText } from '../../model/volume/data-place-text.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 

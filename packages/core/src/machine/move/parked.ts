@@ -2,9 +2,9 @@
  * Parked VMs: they have data on a host, but no assignment. A restore leaves a stopped VM so, and one that does not fit. For
  * a move, such a VM is assigned to the host of its data as a leaving VM, which never starts there. Since command format 8.
  */
-import type { Host } from '../../model/host.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { isHostBound, mayLoseData } from '../../model/vm-data.ts';
+import type { Host } from '../../model/host/host.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { isHostBound, mayLoseData } from '../../model/volume/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 

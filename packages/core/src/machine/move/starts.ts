@@ -2,8 +2,8 @@
  * VMs that ran until a drain, an evacuation or a rebalancing stopped them, and that have not started since. Their drain
  * is not over, and a host on which they fail gets no other running VM. Since command format 6.
  */
-import type { Move, MoveCause } from '../../model/move.ts';
-import type { Vm, VmStatus } from '../../model/vm.ts';
+import type { Move, MoveCause } from '../../model/move/move.ts';
+import type { Vm, VmStatus } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import { sparesSets } from '../set/spare.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -4,12 +4,12 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import type { Host } from '../../model/host.ts';
-import { isArriving } from '../../model/live.ts';
-import { type Move, streamOf, withoutMove } from '../../model/move.ts';
-import { isPending } from '../../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { isDisposable } from '../../model/vm-data.ts';
+import type { Host } from '../../model/host/host.ts';
+import { isArriving } from '../../model/move/live.ts';
+import { type Move, streamOf, withoutMove } from '../../model/move/move.ts';
+import { isPending } from '../../model/snapshot/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { isDisposable } from '../../model/volume/vm-data.ts';
 import { aboutVm, hostNameOf } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';

@@ -1,7 +1,7 @@
 /** A cluster for tests of live migrations. */
-import type { Processor } from '../../model/live.ts';
-import { type Move, moveOf } from '../../model/move.ts';
-import type { VmSpecInput, VmStatus } from '../../model/vm.ts';
+import type { Processor } from '../../model/move/live.ts';
+import { type Move, moveOf } from '../../model/move/move.ts';
+import type { VmSpecInput, VmStatus } from '../../model/vm/vm.ts';
 import type { CommandResult } from '../command-result.ts';
 import { sampleFacts, sampleSettings } from '../sample.ts';
 import { DataCluster } from '../snapshot/test-cluster.ts';

@@ -1,8 +1,8 @@
 /** Moves VMs with an affinity to each other together, because none of them would fit on another host alone. */
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
-import { hostZone } from '../../model/host.ts';
-import type { Vm } from '../../model/vm.ts';
+import { hostZone } from '../../model/host/host.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { setHold, sparesSets } from '../set/spare.ts';
 import { type Loads, withoutVms, withVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';

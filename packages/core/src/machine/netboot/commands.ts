@@ -1,11 +1,11 @@
 /** Commands about installs and boot images. */
 
 import { z } from 'zod';
-import { DISCOVERY_MS_MAX, imageHolderSchema } from '../../model/boot-image.ts';
-import { tokenSchema } from '../../model/cluster.ts';
-import { bareMachineSchema } from '../../model/hardware.ts';
-import { builtInstallSchema, installFields } from '../../model/install.ts';
+import { tokenSchema } from '../../model/cluster/cluster.ts';
+import { bareMachineSchema } from '../../model/host/hardware.ts';
 import { flakeRefSchema, nameSchema } from '../../model/names.ts';
+import { DISCOVERY_MS_MAX, imageHolderSchema } from '../../model/netboot/boot-image.ts';
+import { builtInstallSchema, installFields } from '../../model/netboot/install.ts';
 
 const { name, hostId } = installFields;
 

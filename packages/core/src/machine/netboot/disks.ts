@@ -4,9 +4,9 @@
  */
 
 import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
-import type { BareDisk, BareMachine } from '../../model/hardware.ts';
-import { disksText, diskText } from '../../model/hardware-text.ts';
-import type { Install } from '../../model/install.ts';
+import type { BareDisk, BareMachine } from '../../model/host/hardware.ts';
+import { disksText, diskText } from '../../model/host/hardware-text.ts';
+import type { Install } from '../../model/netboot/install.ts';
 import { roughSizeMib } from '../../model/quantity.ts';
 
 /** No host fits on less. The install would fail only after the wipe. */

@@ -1,9 +1,15 @@
 /** The rules of boot images, and of the servers that hold them. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type BootImage, type BuiltImage, bootImageName, INSTALLERS_MAX, NETBOOT } from '../../model/boot-image.ts';
-import type { Host } from '../../model/host.ts';
-import { isFinished } from '../../model/rollout.ts';
+import type { Host } from '../../model/host/host.ts';
+import {
+  type BootImage,
+  type BuiltImage,
+  bootImageName,
+  INSTALLERS_MAX,
+  NETBOOT,
+} from '../../model/netboot/boot-image.ts';
+import { isFinished } from '../../model/rollout/rollout.ts';
 import { hostNameOf } from '../about.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -2,13 +2,13 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
-import { CLASS_LABEL } from '../../model/boot-image.ts';
-import type { Token } from '../../model/cluster.ts';
-import type { BareDisk } from '../../model/hardware.ts';
-import { diskText } from '../../model/hardware-text.ts';
-import type { Host } from '../../model/host.ts';
-import { configurationsOf, INSTALLS_MAX, type Install, isInstalling } from '../../model/install.ts';
-import { vmVolumes } from '../../model/vm.ts';
+import type { Token } from '../../model/cluster/cluster.ts';
+import type { BareDisk } from '../../model/host/hardware.ts';
+import { diskText } from '../../model/host/hardware-text.ts';
+import type { Host } from '../../model/host/host.ts';
+import { CLASS_LABEL } from '../../model/netboot/boot-image.ts';
+import { configurationsOf, INSTALLS_MAX, type Install, isInstalling } from '../../model/netboot/install.ts';
+import { vmVolumes } from '../../model/vm/vm.ts';
 import { applyTokenCreate } from '../host/token.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';

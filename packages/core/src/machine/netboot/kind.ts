@@ -1,6 +1,6 @@
 /** Installs and boot images. */
 
-import { bootImageName } from '../../model/boot-image.ts';
+import { bootImageName } from '../../model/netboot/boot-image.ts';
 import { kind } from '../kind.ts';
 import type { ClusterState } from '../state/state.ts';
 import { NETBOOT_COMMANDS } from './commands.ts';

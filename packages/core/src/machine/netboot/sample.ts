@@ -1,7 +1,7 @@
 /** An example of a class and of a machine, for tests and the simulator. */
 
-import type { BareDisk, BareMachine } from '../../model/hardware.ts';
-import type { BuiltInstall, DiskLayout } from '../../model/install.ts';
+import type { BareDisk, BareMachine } from '../../model/host/hardware.ts';
+import type { BuiltInstall, DiskLayout } from '../../model/netboot/install.ts';
 
 /** A layout with one disk. */
 export const SAMPLE_LAYOUT: DiskLayout = {

@@ -4,11 +4,11 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { bootImageName, CLASS_LABEL } from '../../model/boot-image.ts';
-import { type Host, hostLabels } from '../../model/host.ts';
-import { configurationsOf } from '../../model/install.ts';
-import type { Rollout } from '../../model/rollout.ts';
-import { isTaken, type RolloutHost } from '../../model/rollout-host.ts';
+import { type Host, hostLabels } from '../../model/host/host.ts';
+import { bootImageName, CLASS_LABEL } from '../../model/netboot/boot-image.ts';
+import { configurationsOf } from '../../model/netboot/install.ts';
+import type { Rollout } from '../../model/rollout/rollout.ts';
+import { isTaken, type RolloutHost } from '../../model/rollout/rollout-host.ts';
 import { aboutHost } from '../about.ts';
 import { holdingUp, hostOf } from '../rollout/guard.ts';
 import type { ClusterState } from '../state/state.ts';

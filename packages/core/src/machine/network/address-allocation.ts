@@ -4,19 +4,19 @@
  */
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
-import { allocatedTexts, ownedAddresses } from '../../model/allocated-texts.ts';
-import { vlansOf } from '../../model/bridge.ts';
-import type { InterfacePairs } from '../../model/interface-pairs.ts';
-import { contains, FAMILIES, type Family, formatAddress, only, parseAddress } from '../../model/ip.ts';
-import { type HostAddress, heldCount, mtuOf, type Network, type ReleasedAddress } from '../../model/network.ts';
-import type { Vm, VmSpec } from '../../model/vm.ts';
+import { allocatedTexts, ownedAddresses } from '../../model/network/allocated-texts.ts';
+import { vlansOf } from '../../model/network/bridge.ts';
+import type { InterfacePairs } from '../../model/network/interface-pairs.ts';
+import { contains, FAMILIES, type Family, formatAddress, only, parseAddress } from '../../model/network/ip.ts';
+import { type HostAddress, heldCount, mtuOf, type Network, type ReleasedAddress } from '../../model/network/network.ts';
 import {
   type AllocatedAddress,
   type AllocatedIp,
   type FormerAddress,
   type WantedAddress,
   wantedAddresses,
-} from '../../model/vm-address.ts';
+} from '../../model/network/vm-address.ts';
+import type { Vm, VmSpec } from '../../model/vm/vm.ts';
 import { rangeAt, type SubnetPlan } from '../state/address-book.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';

@@ -1,9 +1,9 @@
 /** Releases the addresses of a deleted VM, and those that a VM has given up. */
 import { assert } from '../../base/assert.ts';
-import { allocatedTexts } from '../../model/allocated-texts.ts';
-import { activeRunner } from '../../model/switching.ts';
-import type { Vm } from '../../model/vm.ts';
-import type { FormerAddress } from '../../model/vm-address.ts';
+import { activeRunner } from '../../model/follow/switching.ts';
+import { allocatedTexts } from '../../model/network/allocated-texts.ts';
+import type { FormerAddress } from '../../model/network/vm-address.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { Transaction } from '../state/transaction.ts';
 
 /** Puts each address at the end of its network's queue. It is held back unless the network's hold time is 0. */

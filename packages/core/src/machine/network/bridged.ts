@@ -1,10 +1,10 @@
 /** Networks on a bridge of the hosts. A router gives out their addresses, and hosts report what they see of that. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { bridgeProblem, vlansOf } from '../../model/bridge.ts';
-import { contains, parseRange } from '../../model/ip.ts';
-import type { NetworkChanges, NetworkLink, NetworkSpec } from '../../model/network.ts';
-import type { Vm, VmSpec } from '../../model/vm.ts';
-import { type SeenAddress, type WantedAddress, wantedAddresses } from '../../model/vm-address.ts';
+import { bridgeProblem, vlansOf } from '../../model/network/bridge.ts';
+import { contains, parseRange } from '../../model/network/ip.ts';
+import type { NetworkChanges, NetworkLink, NetworkSpec } from '../../model/network/network.ts';
+import { type SeenAddress, type WantedAddress, wantedAddresses } from '../../model/network/vm-address.ts';
+import type { Vm, VmSpec } from '../../model/vm/vm.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';

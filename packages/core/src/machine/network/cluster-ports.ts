@@ -1,8 +1,8 @@
 /** Ports of the cluster's address. A VM or a set claims one with its spec, until that changes or it is gone. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Forward, VmSpec } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
-import type { VmSet } from '../../model/vm-set.ts';
+import type { VmSet } from '../../model/set/vm-set.ts';
+import type { Forward, VmSpec } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 

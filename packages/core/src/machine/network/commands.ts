@@ -1,12 +1,12 @@
 /** Commands about networks. */
 
 import { z } from 'zod';
+import { linkFiguresSchema, SHAPE_FAILURE_MAX, shapeSecondsSchema } from '../../model/host/shaping.ts';
 import { nameSchema } from '../../model/names.ts';
-import { networkChangesSchema, networkSpecSchema, shapeNameSchema } from '../../model/network.ts';
-import { linkFiguresSchema, SHAPE_FAILURE_MAX, shapeSecondsSchema } from '../../model/shaping.ts';
-import { seenAddressSchema } from '../../model/vm-address.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
-import { INTERFACES_MAX } from '../../model/vm-source.ts';
+import { networkChangesSchema, networkSpecSchema, shapeNameSchema } from '../../model/network/network.ts';
+import { seenAddressSchema } from '../../model/network/vm-address.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
+import { INTERFACES_MAX } from '../../model/vm/vm-source.ts';
 
 /** Commands about networks. */
 export const NETWORK_COMMANDS = [

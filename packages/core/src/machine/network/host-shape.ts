@@ -1,7 +1,7 @@
 /** Orders to shape the traffic between a host and the others. See docs/internals/decisions/shaping.md. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Host } from '../../model/host.ts';
-import { isFenced } from '../../model/vm.ts';
+import type { Host } from '../../model/host/host.ts';
+import { isFenced } from '../../model/vm/vm.ts';
 import { aboutHost } from '../about.ts';
 import { listed } from '../rollout/guard.ts';
 import type { ClusterState } from '../state/state.ts';

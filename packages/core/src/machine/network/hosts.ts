@@ -1,7 +1,7 @@
 /** The addresses of hosts on networks that connect guests between hosts. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { FAMILIES, type Family } from '../../model/ip.ts';
-import { carrierOf, type HostAddress, isExcluded, type Network } from '../../model/network.ts';
+import { FAMILIES, type Family } from '../../model/network/ip.ts';
+import { carrierOf, type HostAddress, isExcluded, type Network } from '../../model/network/network.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';

@@ -1,8 +1,8 @@
 /** Invariants of networks and addresses. They are written from the rules, independently of `apply`. */
-import { type Family, formatAddress, formatSubnet, parseAddress, parseSubnet } from '../../model/ip.ts';
-import { NETWORK_LIMIT, type Network, type ReleasedAddress } from '../../model/network.ts';
-import type { Vm } from '../../model/vm.ts';
-import { wantedAddresses } from '../../model/vm-address.ts';
+import { type Family, formatAddress, formatSubnet, parseAddress, parseSubnet } from '../../model/network/ip.ts';
+import { NETWORK_LIMIT, type Network, type ReleasedAddress } from '../../model/network/network.ts';
+import { wantedAddresses } from '../../model/network/vm-address.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 
 const ALL: readonly Family[] = ['ipv4', 'ipv6'];

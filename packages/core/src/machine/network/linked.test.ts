@@ -1,6 +1,6 @@
 /** Networks whose guests n3x connects between hosts. */
 import t from 'tap';
-import { type NetworkSpec, networkSpecSchema, vxlanOf } from '../../model/network.ts';
+import { type NetworkSpec, networkSpecSchema, vxlanOf } from '../../model/network/network.ts';
 import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';
 import { checkInvariants } from '../invariants.ts';

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { allocatedTexts } from '../../model/allocated-texts.ts';
-import { NETWORK_LIMIT, type NetworkSpec, networkSpecSchema } from '../../model/network.ts';
+import { allocatedTexts } from '../../model/network/allocated-texts.ts';
+import { NETWORK_LIMIT, type NetworkSpec, networkSpecSchema } from '../../model/network/network.ts';
 import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';
 import { checkInvariants, checkStep, firstDifference } from '../invariants.ts';

@@ -1,7 +1,7 @@
 /** Networks: create, change and delete them, and end the hold of released addresses. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { bridgeText } from '../../model/bridge-text.ts';
+import { bridgeText } from '../../model/network/bridge-text.ts';
 import {
   contains,
   FAMILIES,
@@ -13,7 +13,7 @@ import {
   parseAddress,
   parseRange,
   parseSubnet,
-} from '../../model/ip.ts';
+} from '../../model/network/ip.ts';
 import {
   carrierOf,
   carrierText,
@@ -25,9 +25,9 @@ import {
   type NetworkChanges,
   type NetworkSpec,
   networkSpecSchema,
-} from '../../model/network.ts';
-import { trunkProblem } from '../../model/trunk.ts';
-import { otherNetworkAdvice } from '../../model/ways-around.ts';
+} from '../../model/network/network.ts';
+import { trunkProblem } from '../../model/network/trunk.ts';
+import { otherNetworkAdvice } from '../../model/vm/ways-around.ts';
 import { rangeAt, subnetPlan } from '../state/address-book.ts';
 import { differences, same, shown } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';

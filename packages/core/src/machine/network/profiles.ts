@@ -6,8 +6,8 @@ import {
   PROFILE_NUMBERS,
   profileText,
   unknownProfileText,
-} from '../../model/link-profile.ts';
-import { PROFILES_MAX } from '../../model/shaping.ts';
+} from '../../model/host/link-profile.ts';
+import { PROFILES_MAX } from '../../model/host/shaping.ts';
 import type { Entry } from '../kind.ts';
 import { listed } from '../rollout/guard.ts';
 import { same } from '../state/difference.ts';

@@ -1,6 +1,6 @@
 /** Changes to the rules of a network. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Network, NetworkChanges, NetworkSpec } from '../../model/network.ts';
+import type { Network, NetworkChanges, NetworkSpec } from '../../model/network/network.ts';
 import {
   fits,
   type GuestSelector,
@@ -9,7 +9,7 @@ import {
   RULES_MAX,
   ruleText,
   selectorWords,
-} from '../../model/network-rule.ts';
+} from '../../model/network/network-rule.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 

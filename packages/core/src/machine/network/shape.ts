@@ -1,6 +1,6 @@
 /** Shapes the links of one VM. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { isConnected } from '../../model/vm-address.ts';
+import { isConnected } from '../../model/network/vm-address.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { NetworkCommand } from './commands.ts';

@@ -1,8 +1,8 @@
 import t from 'tap';
 import { hostNetworks } from '../../host/networks/host-networks.ts';
-import { builtInFigures, PROFILE_NUMBERS } from '../../model/link-profile.ts';
-import { networkSpecSchema } from '../../model/network.ts';
-import { PROFILES_MAX } from '../../model/shaping.ts';
+import { builtInFigures, PROFILE_NUMBERS } from '../../model/host/link-profile.ts';
+import { PROFILES_MAX } from '../../model/host/shaping.ts';
+import { networkSpecSchema } from '../../model/network/network.ts';
 import type { Command } from '../command.ts';
 import { newerFields } from '../fields-since.ts';
 import { SampleCluster } from '../sample.ts';

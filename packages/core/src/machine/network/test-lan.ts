@@ -1,6 +1,6 @@
 /** A cluster with a network on a bridge, for tests. */
 import { assert } from '../../base/assert.ts';
-import { networkSpecSchema } from '../../model/network.ts';
+import { networkSpecSchema } from '../../model/network/network.ts';
 import { SampleCluster, sampleFacts } from '../sample.ts';
 
 /** Reports a lease, and returns the type of that command if it had an effect. */

@@ -1,7 +1,7 @@
 /** A failover that is turned on and off while the guest runs. */
 import t from 'tap';
 import { needsLease } from '../../lease/planned-work.ts';
-import { isFenced, isWatched } from '../../model/vm.ts';
+import { isFenced, isWatched } from '../../model/vm/vm.ts';
 import { sampleFacts, sampleSettings } from '../sample.ts';
 import { said } from '../snapshot/test-cluster.ts';
 import { RunningCluster } from './test-cluster.ts';

@@ -8,9 +8,9 @@
  *
  * Every step has a new index, so a late confirmation counts for no other one.
  */
-import { isArriving } from '../../model/live.ts';
-import { FENCE_FIELDS, wantedSpec, withFieldsOf } from '../../model/pending.ts';
-import { isFenced, type Vm } from '../../model/vm.ts';
+import { isArriving } from '../../model/move/live.ts';
+import { FENCE_FIELDS, wantedSpec, withFieldsOf } from '../../model/pending/pending.ts';
+import { isFenced, type Vm } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';

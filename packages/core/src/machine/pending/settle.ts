@@ -1,6 +1,6 @@
 /** Keeps what waits on a VM in step with all other changes of it. So no other command needs code for that. */
-import { wantedSpec } from '../../model/pending.ts';
-import { isFenced, type Vm } from '../../model/vm.ts';
+import { wantedSpec } from '../../model/pending/pending.ts';
+import { isFenced, type Vm } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import { settleRestore } from '../snapshot/restore-running.ts';
 import type { Transaction } from '../state/transaction.ts';

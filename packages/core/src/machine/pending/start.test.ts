@@ -1,7 +1,7 @@
 /** Which requests are the next start, and what all others do to pending changes. */
 import t from 'tap';
-import { wantedSpec } from '../../model/pending.ts';
-import { vmResources } from '../../model/vm.ts';
+import { wantedSpec } from '../../model/pending/pending.ts';
+import { vmResources } from '../../model/vm/vm.ts';
 import { pendingNotes } from '../../notes/pending.ts';
 import type { Command } from '../command.ts';
 import { said } from '../snapshot/test-cluster.ts';

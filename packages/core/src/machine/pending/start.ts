@@ -4,8 +4,8 @@
  * after a crash or a failover, must need neither a quorum nor a build. So it keeps the machine that is known to work.
  */
 import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
-import { wantedSpec } from '../../model/pending.ts';
-import { type Vm, vmSpecSchema } from '../../model/vm.ts';
+import { wantedSpec } from '../../model/pending/pending.ts';
+import { type Vm, vmSpecSchema } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
 import type { ClusterState } from '../state/state.ts';
 import { Transaction } from '../state/transaction.ts';

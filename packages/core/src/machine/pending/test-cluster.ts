@@ -1,6 +1,6 @@
 /** A cluster for tests of changes that wait. */
-import { wantedSpec } from '../../model/pending.ts';
-import { type VmSpecInput, type VmStatus, vmSpecSchema } from '../../model/vm.ts';
+import { wantedSpec } from '../../model/pending/pending.ts';
+import { type VmSpecInput, type VmStatus, vmSpecSchema } from '../../model/vm/vm.ts';
 import type { CommandResult } from '../command-result.ts';
 import { DataCluster } from '../snapshot/test-cluster.ts';
 import type { VmCommand } from '../vm/commands.ts';

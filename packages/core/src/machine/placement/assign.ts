@@ -1,12 +1,12 @@
 /** Assigns VMs to hosts. All assignments are made here. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type Cluster, strategyOf } from '../../model/cluster.ts';
-import type { PlacementDecision } from '../../model/decision.ts';
-import { formerEpoch } from '../../model/frozen.ts';
-import type { Host } from '../../model/host.ts';
-import type { Vm } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import { type Cluster, strategyOf } from '../../model/cluster/cluster.ts';
+import type { Host } from '../../model/host/host.ts';
+import type { PlacementDecision } from '../../model/placement/decision.ts';
+import { formerEpoch } from '../../model/vm/frozen.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import { findProject } from '../project/find.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, type Verdict } from '../verdict.ts';

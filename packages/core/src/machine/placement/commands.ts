@@ -1,8 +1,8 @@
 /** Commands that choose the host of a VM. */
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
-import { weighingSchema } from '../../model/weighing.ts';
+import { weighingSchema } from '../../model/placement/weighing.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
 /** Maximum number of VMs that may be preempted for one VM. */

@@ -1,6 +1,6 @@
 /** Describes why a VM does not fit on a host, and what would make it fit. */
 
-import type { MirrorGap } from '../../model/mirror.ts';
+import type { MirrorGap } from '../../model/mirror/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { unusedText } from '../volume/unused-text.ts';
 import type { Misfit } from './fit.ts';

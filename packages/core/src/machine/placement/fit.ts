@@ -3,22 +3,29 @@
  * decision that breaks one, whatever the scheduler believed.
  */
 
-import { bridgeProblem } from '../../model/bridge.ts';
-import { cpuProblem } from '../../model/cpu-choice.ts';
-import { mappingOn, usedDevices } from '../../model/device-uses.ts';
-import { missingEmulation, offersSystem } from '../../model/emulation.ts';
-import { type Host, type HostFacts, hostCapacity, hostLabels, hostZone, NETWORKS } from '../../model/host.ts';
-import { canTakeOver, type MirrorGap, mirrorGap } from '../../model/mirror.ts';
+import { mappingOn, usedDevices } from '../../model/device/device-uses.ts';
+import { type Host, type HostFacts, hostCapacity, hostLabels, hostZone, NETWORKS } from '../../model/host/host.ts';
+import { type QemuProblem, qemuProblem } from '../../model/host/qemu.ts';
+import { canTakeOver, type MirrorGap, mirrorGap } from '../../model/mirror/mirror.ts';
 import type { Labels } from '../../model/names.ts';
-import { type Domain, hasPair, type LabelPair, labelPairs } from '../../model/placement.ts';
-import { blocksReplicas, poolAbilities, poolCapacity, poolFailure, poolHealth, poolNames } from '../../model/pool.ts';
-import { type QemuProblem, qemuProblem } from '../../model/qemu.ts';
-import { isIdle } from '../../model/reservation.ts';
-import { type LinkProblem, trunkProblem } from '../../model/trunk.ts';
-import { bootOf, isFenced, type Vm, vmResources, vmVolumes } from '../../model/vm.ts';
-import { isConnected } from '../../model/vm-address.ts';
-import { isHostBound, mayLoseData } from '../../model/vm-data.ts';
-import { isElsewhere } from '../../model/volume.ts';
+import { bridgeProblem } from '../../model/network/bridge.ts';
+import { type LinkProblem, trunkProblem } from '../../model/network/trunk.ts';
+import { isConnected } from '../../model/network/vm-address.ts';
+import { cpuProblem } from '../../model/placement/cpu-choice.ts';
+import { missingEmulation, offersSystem } from '../../model/placement/emulation.ts';
+import { type Domain, hasPair, type LabelPair, labelPairs } from '../../model/placement/placement.ts';
+import { isIdle } from '../../model/placement/reservation.ts';
+import { bootOf, isFenced, type Vm, vmResources, vmVolumes } from '../../model/vm/vm.ts';
+import {
+  blocksReplicas,
+  poolAbilities,
+  poolCapacity,
+  poolFailure,
+  poolHealth,
+  poolNames,
+} from '../../model/volume/pool.ts';
+import { isHostBound, mayLoseData } from '../../model/volume/vm-data.ts';
+import { isElsewhere } from '../../model/volume/volume.ts';
 import { inProject, pairsInProject } from '../state/label-scope.ts';
 import { type Loads, type Occupancy, type PortKey, vmPorts } from '../state/occupancy.ts';
 import type { UnusedImage } from '../state/unused-data.ts';

@@ -1,10 +1,10 @@
 /** Checks the rules of placement again, VM by VM and without indexes. For tests and the simulator. */
 
-import { offersSystem } from '../../model/emulation.ts';
-import { type Host, hostLabels, hostZone } from '../../model/host.ts';
-import { hasPair, type LabelPair } from '../../model/placement.ts';
-import type { Vm } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import { type Host, hostLabels, hostZone } from '../../model/host/host.ts';
+import { offersSystem } from '../../model/placement/emulation.ts';
+import { hasPair, type LabelPair } from '../../model/placement/placement.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Whether a VM has a label as seen by VMs of `project`. Labels of other projects do not count. */

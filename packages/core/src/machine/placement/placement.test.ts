@@ -1,5 +1,5 @@
 import t from 'tap';
-import type { VmStatus } from '../../model/vm.ts';
+import type { VmStatus } from '../../model/vm/vm.ts';
 import { checkInvariants } from '../invariants.ts';
 import { SampleCluster } from '../sample.ts';
 import { effectivePhase } from '../vm/effective.ts';

@@ -1,10 +1,10 @@
 /** Applies placement decisions of the placement controller and of users. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { hostZone } from '../../model/host.ts';
-import { awaitsImages } from '../../model/image-uses.ts';
-import { type Vm, vmPriority } from '../../model/vm.ts';
-import { awaitsTakeOver, isDisposable } from '../../model/vm-data.ts';
+import { hostZone } from '../../model/host/host.ts';
+import { awaitsImages } from '../../model/image/image-uses.ts';
+import { type Vm, vmPriority } from '../../model/vm/vm.ts';
+import { awaitsTakeOver, isDisposable } from '../../model/volume/vm-data.ts';
 import { aboutVm } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import { guaranteeAgainst } from '../project/quota.ts';

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { roomHold } from '../../host/vm/room-hold.ts';
-import { type Vm, type VmSpecInput, type VmStatus, vmResources } from '../../model/vm.ts';
+import { type Vm, type VmSpecInput, type VmStatus, vmResources } from '../../model/vm/vm.ts';
 import { relocate } from '../../scheduler/relocation.ts';
 import { schedule } from '../../scheduler/schedule.ts';
 import { activeJobs } from '../backup/queue.ts';

@@ -2,9 +2,9 @@
  * A VM at rest releases its vCPUs and memory, and gets them back before it runs again. This follows every command, so no
  * rule can start a VM without room: its host does not start it until it has got that here.
  */
-import { hostCapacity } from '../../model/host.ts';
-import { isAtRest, isUnsized, keepsRoom, withRoom } from '../../model/reservation.ts';
-import { type Vm, vmPriority, vmResources } from '../../model/vm.ts';
+import { hostCapacity } from '../../model/host/host.ts';
+import { isAtRest, isUnsized, keepsRoom, withRoom } from '../../model/placement/reservation.ts';
+import { type Vm, vmPriority, vmResources } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';

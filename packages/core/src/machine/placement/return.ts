@@ -2,9 +2,10 @@
  * The return of a VM to the host that lost it with its lease. That is no new placement: its process may be frozen there, and
  * without the failover no cordon, label or smaller capacity would have ended it.
  */
-import { formerEpoch } from '../../model/frozen.ts';
-import type { Host } from '../../model/host.ts';
-import type { Vm } from '../../model/vm.ts';
+
+import type { Host } from '../../model/host/host.ts';
+import { formerEpoch } from '../../model/vm/frozen.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { Loads } from '../state/occupancy.ts';
 import { type Misfit, misfits } from './fit.ts';
 

@@ -1,14 +1,14 @@
 /** The start of a VM that has released its vCPUs and memory: where it finds them, or what is in the way. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
-import { strategyOf } from '../../model/cluster.ts';
-import { type Host, hostZone } from '../../model/host.ts';
-import { isLeaving, moveTargetId } from '../../model/move.ts';
+import { strategyOf } from '../../model/cluster/cluster.ts';
+import { type Host, hostZone } from '../../model/host/host.ts';
+import { isLeaving, moveTargetId } from '../../model/move/move.ts';
+import { isUnsized, keepsRoom, withRoom } from '../../model/placement/reservation.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { isUnsized, keepsRoom, withRoom } from '../../model/reservation.ts';
-import { heldResources, type Vm, vmPriority, vmResources, vmVolumes } from '../../model/vm.ts';
-import { isDisposable, mayLoseData, placesOf } from '../../model/vm-data.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import { heldResources, type Vm, vmPriority, vmResources, vmVolumes } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
+import { isDisposable, mayLoseData, placesOf } from '../../model/volume/vm-data.ts';
 import { loadsWithout, staysPut } from '../move/moving.ts';
 import { findProject } from '../project/find.ts';
 import { withoutVms } from '../state/occupancy.ts';

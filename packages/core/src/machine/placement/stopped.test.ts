@@ -1,5 +1,5 @@
 import t from 'tap';
-import { vmSpecSchema } from '../../model/vm.ts';
+import { vmSpecSchema } from '../../model/vm/vm.ts';
 import { explainPlacement } from '../../scheduler/explain.ts';
 import { ImageCluster } from '../image/test-cluster.ts';
 import { SampleCluster, sampleSpec } from '../sample.ts';

@@ -1,5 +1,5 @@
 /** Changes to the flakes, networks and images that a project approves. */
-import type { Approved } from '../../model/project.ts';
+import type { Approved } from '../../model/project/project.ts';
 import type { ProjectCommand } from './commands.ts';
 
 /** Builds each list. Undefined when all are empty. Earlier formats have no list of images, so an empty one is left out. */

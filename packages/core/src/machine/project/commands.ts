@@ -1,9 +1,9 @@
 /** Commands about projects. */
 import { z } from 'zod';
-import { strategySchema } from '../../model/placement.ts';
-import { approvedSchema, quotaChangesSchema, quotasSchema } from '../../model/project.ts';
+import { strategySchema } from '../../model/placement/placement.ts';
+import { approvedSchema, quotaChangesSchema, quotasSchema } from '../../model/project/project.ts';
 import { since } from '../../model/since.ts';
-import { projectNameSchema } from '../../model/vm-name.ts';
+import { projectNameSchema } from '../../model/vm/vm-name.ts';
 
 /** Commands about projects. */
 export const PROJECT_COMMANDS = [

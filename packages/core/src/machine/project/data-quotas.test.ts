@@ -1,6 +1,6 @@
 /** Quotas of volumes without a VM, and of snapshots. */
 import t from 'tap';
-import type { QuotaChanges } from '../../model/project.ts';
+import type { QuotaChanges } from '../../model/project/project.ts';
 import type { Command } from '../command.ts';
 import { newerFields } from '../fields-since.ts';
 import { newestReplica } from '../snapshot/replicas.ts';

@@ -1,6 +1,6 @@
 /** Looks up projects. */
-import { type Project, untouchedDefault } from '../../model/project.ts';
-import { DEFAULT_PROJECT } from '../../model/vm-name.ts';
+import { type Project, untouchedDefault } from '../../model/project/project.ts';
+import { DEFAULT_PROJECT } from '../../model/vm/vm-name.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** The project with this name. `default` exists without a record until somebody changes it. */

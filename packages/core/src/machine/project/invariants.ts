@@ -1,13 +1,19 @@
 /** Invariants of projects, recounted object by object. They are written from the rules, independently of `apply`. */
 
-import type { Image } from '../../model/image.ts';
+import type { Image } from '../../model/image/image.ts';
 import type { ClusterObject, ObjectChange } from '../../model/object.ts';
-import { NO_AMOUNTS, PROJECTS_MAX, QUOTA_RESOURCES, type QuotaResource, quotaUse } from '../../model/project.ts';
-import { DEFAULT_RETENTION } from '../../model/protection.ts';
-import type { Snapshot } from '../../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
-import { lineOf, type StoredVolume } from '../../model/volume.ts';
+import {
+  NO_AMOUNTS,
+  PROJECTS_MAX,
+  QUOTA_RESOURCES,
+  type QuotaResource,
+  quotaUse,
+} from '../../model/project/project.ts';
+import type { Snapshot } from '../../model/snapshot/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
+import { DEFAULT_RETENTION } from '../../model/volume/protection.ts';
+import { lineOf, type StoredVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { findProject } from './find.ts';

@@ -1,7 +1,7 @@
 /** The jobs and snapshots of a project without VMs. A later project with the same name must not get them. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { isActive } from '../../model/backup-job.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import { isActive } from '../../model/backup/backup-job.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import { inForce } from '../in-force.ts';
 import { isNeeded } from '../snapshot/keeping.ts';
 import type { Transaction } from '../state/transaction.ts';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import type { VmSpecInput } from '../../model/vm.ts';
+import type { VmSpecInput } from '../../model/vm/vm.ts';
 import type { Command } from '../command.ts';
 import { checkInvariants, checkStep } from '../invariants.ts';
 import { SampleCluster } from '../sample.ts';

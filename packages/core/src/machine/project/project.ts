@@ -1,7 +1,7 @@
 /** Projects: create, change and delete them. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { hostCapacity } from '../../model/host.ts';
+import { hostCapacity } from '../../model/host/host.ts';
 import {
   APPROVED_MAX,
   PROJECTS_MAX,
@@ -11,9 +11,9 @@ import {
   type QuotaChanges,
   type QuotaResource,
   type Quotas,
-} from '../../model/project.ts';
+} from '../../model/project/project.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { DEFAULT_PROJECT, projectOf } from '../../model/vm-name.ts';
+import { DEFAULT_PROJECT, projectOf } from '../../model/vm/vm-name.ts';
 import { imagesIn } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import { secretsIn } from '../secret/uses.ts';

@@ -12,11 +12,11 @@ import {
   scheduleUse,
   specUse,
   volumeUse,
-} from '../../model/project.ts';
+} from '../../model/project/project.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
-import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import { type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
+import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 import { imagesIn } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import { NO_USE, type ProjectUse, plus, stands } from '../state/project-use.ts';

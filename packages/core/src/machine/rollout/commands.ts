@@ -1,10 +1,10 @@
 /** Commands about rollouts. */
 import { z } from 'zod';
 import { flakeRefSchema, labelsSchema, nameSchema } from '../../model/names.ts';
-import { ROLLOUT_HOSTS_MAX, rolloutSpecSchema } from '../../model/rollout.ts';
-import { rolloutModeSchema, systemPathSchema } from '../../model/rollout-host.ts';
+import { ROLLOUT_HOSTS_MAX, rolloutSpecSchema } from '../../model/rollout/rollout.ts';
+import { rolloutModeSchema, systemPathSchema } from '../../model/rollout/rollout-host.ts';
 import { since } from '../../model/since.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
 /** Maximum number of VMs in one step `overdue`. */

@@ -1,7 +1,7 @@
 /** The drains of hosts that reboot for a rollout. */
-import { DRAIN_PARALLEL, isDraining } from '../../model/drain.ts';
-import type { Host } from '../../model/host.ts';
-import type { Rollout } from '../../model/rollout.ts';
+import { DRAIN_PARALLEL, isDraining } from '../../model/host/drain.ts';
+import type { Host } from '../../model/host/host.ts';
+import type { Rollout } from '../../model/rollout/rollout.ts';
 import { applyHostDrain, stopEmptying } from '../host/drain.ts';
 import { inForce } from '../in-force.ts';
 import type { Transaction } from '../state/transaction.ts';

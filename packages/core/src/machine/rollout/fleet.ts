@@ -1,6 +1,6 @@
 /** The further limits of a rollout in a large cluster. Safety does not depend on them, so `apply` does not check them. */
-import type { Host } from '../../model/host.ts';
-import type { Rollout } from '../../model/rollout.ts';
+import type { Host } from '../../model/host/host.ts';
+import type { Rollout } from '../../model/rollout/rollout.ts';
 import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
 import { isConfined } from '../user/guarded.ts';

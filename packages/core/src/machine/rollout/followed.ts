@@ -1,8 +1,8 @@
 /** The rollouts of follows. Their follow starts them, and holds their hosts while it is paused or its window is closed. */
-import { type Changing, goesBack, isChanging, UNATTENDED_SINCE } from '../../model/follow.ts';
-import type { Rollout } from '../../model/rollout.ts';
-import type { RolloutHost } from '../../model/rollout-host.ts';
-import { isWithin } from '../../model/window.ts';
+import { type Changing, goesBack, isChanging, UNATTENDED_SINCE } from '../../model/follow/follow.ts';
+import { isWithin } from '../../model/follow/window.ts';
+import type { Rollout } from '../../model/rollout/rollout.ts';
+import type { RolloutHost } from '../../model/rollout/rollout-host.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 

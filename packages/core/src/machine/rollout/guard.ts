@@ -4,9 +4,9 @@
  */
 
 import { firstFew } from '../../base/first-few.ts';
-import type { Host } from '../../model/host.ts';
-import type { Rollout } from '../../model/rollout.ts';
-import { isTaken, type RolloutHost } from '../../model/rollout-host.ts';
+import type { Host } from '../../model/host/host.ts';
+import type { Rollout } from '../../model/rollout/rollout.ts';
+import { isTaken, type RolloutHost } from '../../model/rollout/rollout-host.ts';
 import { inForce } from '../in-force.ts';
 import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';

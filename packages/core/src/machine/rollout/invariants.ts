@@ -1,7 +1,7 @@
 /** Invariants of rollouts. They are written from the rules, independently of `apply`. */
 import type { ObjectChange } from '../../model/object.ts';
-import { ROLLOUTS_MAX, type Rollout } from '../../model/rollout.ts';
-import { type RolloutHost, rolloutStepSchema } from '../../model/rollout-host.ts';
+import { ROLLOUTS_MAX, type Rollout } from '../../model/rollout/rollout.ts';
+import { type RolloutHost, rolloutStepSchema } from '../../model/rollout/rollout-host.ts';
 import type { ClusterState } from '../state/state.ts';
 
 const AWAY = new Set(['draining', 'switching', 'keeping']);

@@ -1,7 +1,7 @@
 /** The progress of rollouts: reports of hosts, and steps of the leader's controller. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { goesOn, isFinished, needsRevision, type Rollout } from '../../model/rollout.ts';
-import { isTaken, isThrough, type RolloutHost, type RolloutStep } from '../../model/rollout-host.ts';
+import { goesOn, isFinished, needsRevision, type Rollout } from '../../model/rollout/rollout.ts';
+import { isTaken, isThrough, type RolloutHost, type RolloutStep } from '../../model/rollout/rollout-host.ts';
 import { applyHostUndrain } from '../host/drain.ts';
 import { sweepImages } from '../netboot/images.ts';
 import { endTrial, wantTrialImage } from '../netboot/trials.ts';

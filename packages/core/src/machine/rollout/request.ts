@@ -1,6 +1,6 @@
 /** Turns the request for a rollout into its command. */
-import { hostLabels } from '../../model/host.ts';
-import type { RolloutSpec } from '../../model/rollout.ts';
+import { hostLabels } from '../../model/host/host.ts';
+import type { RolloutSpec } from '../../model/rollout/rollout.ts';
 import type { Command } from '../command.ts';
 import type { ClusterState } from '../state/state.ts';
 

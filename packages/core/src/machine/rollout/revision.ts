@@ -1,5 +1,5 @@
 /** Who chooses the revision that the hosts of a rollout build. */
-import { needsRevision, type Rollout } from '../../model/rollout.ts';
+import { needsRevision, type Rollout } from '../../model/rollout/rollout.ts';
 import type { ClusterState } from '../state/state.ts';
 import { isConfined } from '../user/guarded.ts';
 import { hostsOf } from './guard.ts';

@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { RolloutSpec } from '../../model/rollout.ts';
-import type { RolloutHost } from '../../model/rollout-host.ts';
+import type { RolloutSpec } from '../../model/rollout/rollout.ts';
+import type { RolloutHost } from '../../model/rollout/rollout-host.ts';
 import { applyConfState } from '../apply.ts';
 import { nextFormat } from '../cluster/formats.ts';
 import type { Command } from '../command.ts';

@@ -1,9 +1,15 @@
 /** Requests of users about rollouts. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type Host, hostLabels, NIXOS } from '../../model/host.ts';
+import { type Host, hostLabels, NIXOS } from '../../model/host/host.ts';
 import type { Labels } from '../../model/names.ts';
-import { isFinished, ROLLOUT_HOSTS_MAX, ROLLOUTS_MAX, type Rollout, type RolloutState } from '../../model/rollout.ts';
-import { isTaken, isThrough, type RolloutHost } from '../../model/rollout-host.ts';
+import {
+  isFinished,
+  ROLLOUT_HOSTS_MAX,
+  ROLLOUTS_MAX,
+  type Rollout,
+  type RolloutState,
+} from '../../model/rollout/rollout.ts';
+import { isTaken, isThrough, type RolloutHost } from '../../model/rollout/rollout-host.ts';
 import { freeSlot, takeSlot } from '../lock/slots.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';

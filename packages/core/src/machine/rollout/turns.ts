@@ -3,9 +3,9 @@
  * the same reasons for waiting.
  */
 
-import type { Host } from '../../model/host.ts';
-import { type Rollout, shareOf } from '../../model/rollout.ts';
-import { isTaken, type RolloutHost } from '../../model/rollout-host.ts';
+import type { Host } from '../../model/host/host.ts';
+import { type Rollout, shareOf } from '../../model/rollout/rollout.ts';
+import { isTaken, type RolloutHost } from '../../model/rollout/rollout-host.ts';
 import { inForce } from '../in-force.ts';
 import { whyNoSlot } from '../lock/slots.ts';
 import { netbootHold } from '../netboot/trials.ts';

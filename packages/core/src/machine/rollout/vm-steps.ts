@@ -1,7 +1,7 @@
 /** Steps of the leader's rollout controller that are about VMs. Since command format 6. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { goesOn, type Rollout } from '../../model/rollout.ts';
-import { isThrough, ROLLOUT_VMS_MAX, type RolloutHost } from '../../model/rollout-host.ts';
+import { goesOn, type Rollout } from '../../model/rollout/rollout.ts';
+import { isThrough, ROLLOUT_VMS_MAX, type RolloutHost } from '../../model/rollout/rollout-host.ts';
 import { beginMove } from '../move/move.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, type Verdict } from '../verdict.ts';

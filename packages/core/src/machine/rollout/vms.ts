@@ -2,10 +2,10 @@
  * The VMs that a rollout answers for. A host that reboots lists the VMs that were ready on it, from its turn until they
  * are ready again and have returned. Since command format 6.
  */
-import type { Host } from '../../model/host.ts';
-import type { Rollout } from '../../model/rollout.ts';
-import { hasNewSystem, isThrough, ROLLOUT_VMS_MAX, type RolloutHost } from '../../model/rollout-host.ts';
-import { isHalted, type Vm } from '../../model/vm.ts';
+import type { Host } from '../../model/host/host.ts';
+import type { Rollout } from '../../model/rollout/rollout.ts';
+import { hasNewSystem, isThrough, ROLLOUT_VMS_MAX, type RolloutHost } from '../../model/rollout/rollout-host.ts';
+import { isHalted, type Vm } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import { isAvailable } from '../set/progress.ts';
 import { isServing, type SetHold, setHold } from '../set/spare.ts';

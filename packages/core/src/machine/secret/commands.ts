@@ -7,8 +7,8 @@ import {
   sealKeysSchema,
   secretHostsSchema,
   wrapSchema,
-} from '../../model/secret.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
+} from '../../model/secret/secret.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { hostId } from '../command-fields.ts';
 
 /** Maximum number of new wraps of one secret in one command. */

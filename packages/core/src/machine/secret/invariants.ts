@@ -1,6 +1,6 @@
 /** Invariants of secrets. */
-import { RECOVERY, readerOf } from '../../model/secret.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import { RECOVERY, readerOf } from '../../model/secret/secret.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';
 import { secretsOfSet, secretUses } from './uses.ts';

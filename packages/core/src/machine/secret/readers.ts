@@ -1,8 +1,8 @@
 /** Who may read a secret. Servers use these rules to make wraps, and `apply` uses them to check each wrap. */
 
-import type { Host } from '../../model/host.ts';
-import { moveTargetId } from '../../model/move.ts';
-import { RECOVERY, readerOf, type Secret, type Wrap } from '../../model/secret.ts';
+import type { Host } from '../../model/host/host.ts';
+import { moveTargetId } from '../../model/move/move.ts';
+import { RECOVERY, readerOf, type Secret, type Wrap } from '../../model/secret/secret.ts';
 import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { SecretUses } from './uses.ts';

@@ -1,9 +1,9 @@
 /** Requests of users about secrets. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Secret } from '../../model/secret.ts';
-import { PROJECT_SECRETS_MAX, SECRETS_MAX } from '../../model/secret-limits.ts';
-import type { Vm } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import type { Secret } from '../../model/secret/secret.ts';
+import { PROJECT_SECRETS_MAX, SECRETS_MAX } from '../../model/secret/secret-limits.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import { bmcSecretRefusal } from '../host/power-method.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';

@@ -1,8 +1,8 @@
 /** The VMs and sets that use a secret. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Vm, VmSpec } from '../../model/vm.ts';
-import { projectOf, qualifiedName } from '../../model/vm-name.ts';
-import type { VmSet } from '../../model/vm-set.ts';
+import type { VmSet } from '../../model/set/vm-set.ts';
+import type { Vm, VmSpec } from '../../model/vm/vm.ts';
+import { projectOf, qualifiedName } from '../../model/vm/vm-name.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 

@@ -1,7 +1,7 @@
 /** Changes of the readers of secrets: new wraps, new keys, and hosts that go. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Host } from '../../model/host.ts';
-import { EXPOSED_BY_MAX, SECRET_HOSTS_MAX, type Secret } from '../../model/secret.ts';
+import type { Host } from '../../model/host/host.ts';
+import { EXPOSED_BY_MAX, SECRET_HOSTS_MAX, type Secret } from '../../model/secret/secret.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { same } from '../state/difference.ts';

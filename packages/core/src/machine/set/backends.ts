@@ -1,7 +1,7 @@
 /** The members of a set to which its name and its ports lead. */
 
-import type { Vm } from '../../model/vm.ts';
-import { isConnected } from '../../model/vm-address.ts';
+import { isConnected } from '../../model/network/vm-address.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { portClaims } from '../network/cluster-ports.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectivePhase } from '../vm/effective.ts';

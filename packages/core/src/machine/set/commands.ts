@@ -1,7 +1,7 @@
 /** Commands about VM sets. */
 import { z } from 'zod';
-import { vmNameSchema } from '../../model/vm-name.ts';
-import { maxUnavailableSchema, onFailureSchema, replicasSchema, templateSchema } from '../../model/vm-set.ts';
+import { maxUnavailableSchema, onFailureSchema, replicasSchema, templateSchema } from '../../model/set/vm-set.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
 
 const uid = z.string().min(1).max(40);
 const ordinal = z.int().min(0);

@@ -1,8 +1,8 @@
 /** Invariants of VM sets. They are written from the rules, independently of `apply`. */
 import type { ObjectChange } from '../../model/object.ts';
-import { REVISIONS_MAX } from '../../model/revision.ts';
-import type { Vm } from '../../model/vm.ts';
-import type { VmSet } from '../../model/vm-set.ts';
+import type { VmSet } from '../../model/set/vm-set.ts';
+import { REVISIONS_MAX } from '../../model/vm/revision.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Checks one set on its own. */

@@ -3,9 +3,8 @@
  * check it again, and the API to explain what the set is waiting for.
  */
 import { firstFew } from '../../base/first-few.ts';
-import { specImages } from '../../model/image-uses.ts';
-import { isLeaving } from '../../model/move.ts';
-import type { Vm } from '../../model/vm.ts';
+import { specImages } from '../../model/image/image-uses.ts';
+import { isLeaving } from '../../model/move/move.ts';
 import {
   isMember,
   memberName,
@@ -13,7 +12,8 @@ import {
   type TemplateRevision,
   templateRevision,
   type VmSet,
-} from '../../model/vm-set.ts';
+} from '../../model/set/vm-set.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import { setQuotaExcess } from '../project/quota.ts';

@@ -1,11 +1,7 @@
 /** Requests of users about VM sets. The leader then works on the set step by step; see `step.ts`. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { NEWEST_HARDWARE } from '../../model/hardware-revision.ts';
-import { neededImages, newUses, specImages } from '../../model/image-uses.ts';
-import { REVISIONS_MAX } from '../../model/revision.ts';
-import type { Vm, VmSpec } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import { neededImages, newUses, specImages } from '../../model/image/image-uses.ts';
 import {
   isMember,
   memberName,
@@ -13,7 +9,11 @@ import {
   type TemplateRevision,
   templateRevision,
   type VmSet,
-} from '../../model/vm-set.ts';
+} from '../../model/set/vm-set.ts';
+import { NEWEST_HARDWARE } from '../../model/vm/hardware-revision.ts';
+import { REVISIONS_MAX } from '../../model/vm/revision.ts';
+import type { Vm, VmSpec } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import { firstPins } from '../cluster/sources.ts';
 import { deviceRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';

@@ -3,9 +3,9 @@
  * controllers ask before they propose, `apply` asks again, and users see the same reasons.
  */
 import { firstFew } from '../../base/first-few.ts';
-import type { MoveCause } from '../../model/move.ts';
-import type { Vm, VmPhase } from '../../model/vm.ts';
-import { isMember, memberName, type VmSet } from '../../model/vm-set.ts';
+import type { MoveCause } from '../../model/move/move.ts';
+import { isMember, memberName, type VmSet } from '../../model/set/vm-set.ts';
+import type { Vm, VmPhase } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import { isRebooting } from '../rollout/guard.ts';
 import type { ClusterState } from '../state/state.ts';

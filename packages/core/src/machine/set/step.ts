@@ -3,8 +3,7 @@
  */
 
 import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
-import type { Cluster } from '../../model/cluster.ts';
-import type { PastRevision, Vm } from '../../model/vm.ts';
+import type { Cluster } from '../../model/cluster/cluster.ts';
 import {
   isMember,
   memberName,
@@ -12,7 +11,8 @@ import {
   type TemplateRevision,
   templateRevision,
   type VmSet,
-} from '../../model/vm-set.ts';
+} from '../../model/set/vm-set.ts';
+import type { PastRevision, Vm } from '../../model/vm/vm.ts';
 import { hasOtherSources } from '../cluster/sources.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';

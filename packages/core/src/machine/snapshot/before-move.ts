@@ -1,8 +1,8 @@
 /** A moving VM sends a snapshot while it still runs. After it has stopped, only the rest is copied. */
-import { moveOf } from '../../model/move.ts';
-import { poolAbilities } from '../../model/pool.ts';
-import { holds } from '../../model/snapshot.ts';
-import type { Vm } from '../../model/vm.ts';
+import { moveOf } from '../../model/move/move.ts';
+import { holds } from '../../model/snapshot/snapshot.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { poolAbilities } from '../../model/volume/pool.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { volumesToCopy } from '../volume/volumes.ts';

@@ -1,11 +1,11 @@
 /** Commands about snapshots and replicas. */
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
-import { REPLICAS_MAX } from '../../model/protection.ts';
 import { since } from '../../model/since.ts';
-import { momentSchema, percentSchema } from '../../model/snapshot.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
-import { snapshotIdSchema, volumeUidSchema } from '../../model/volume.ts';
+import { momentSchema, percentSchema } from '../../model/snapshot/snapshot.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
+import { REPLICAS_MAX } from '../../model/volume/protection.ts';
+import { snapshotIdSchema, volumeUidSchema } from '../../model/volume/volume.ts';
 import { hostId, uid } from '../command-fields.ts';
 
 const id = snapshotIdSchema;

@@ -5,16 +5,16 @@
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
-import { boundText } from '../../model/data-place-text.ts';
 import { roughDuration } from '../../model/duration.ts';
-import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
-import type { Host } from '../../model/host.ts';
-import { poolEngine } from '../../model/mirror.ts';
-import { poolAbilities } from '../../model/pool.ts';
-import { FULL_HOSTS_MAX } from '../../model/protection.ts';
-import { type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
-import { isFenced, type Vm, vmVolumes, withoutProcess } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import type { Host } from '../../model/host/host.ts';
+import { poolEngine } from '../../model/mirror/mirror.ts';
+import { type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
+import { isFenced, type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
+import { boundText } from '../../model/volume/data-place-text.ts';
+import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
+import { poolAbilities } from '../../model/volume/pool.ts';
+import { FULL_HOSTS_MAX } from '../../model/volume/protection.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { loadsWithout } from '../move/moving.ts';

@@ -1,6 +1,6 @@
 /** Finds the snapshots of volumes, and the volumes of snapshots. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Host } from '../../model/host.ts';
+import type { Host } from '../../model/host/host.ts';
 import {
   hasViewed,
   holds,
@@ -8,9 +8,9 @@ import {
   type Snapshot,
   type SnapshotPurpose,
   snapshotIndex,
-} from '../../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { lineOf, type VmVolume } from '../../model/volume.ts';
+} from '../../model/snapshot/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { lineOf, type VmVolume } from '../../model/volume/volume.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, notFound, type Verdict } from '../verdict.ts';
 import { volumeOf } from '../volume/volume-of.ts';

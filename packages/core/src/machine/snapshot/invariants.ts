@@ -1,7 +1,7 @@
 /** Invariants of snapshots. They are written from the rules, independently of `apply`. */
-import { type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
-import { vmVolumes } from '../../model/vm.ts';
-import { lineOf } from '../../model/volume.ts';
+import { type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
+import { vmVolumes } from '../../model/vm/vm.ts';
+import { lineOf } from '../../model/volume/volume.ts';
 import type { ClusterState } from '../state/state.ts';
 
 function checkOne(state: ClusterState, snapshot: Snapshot, found: string[]): void {

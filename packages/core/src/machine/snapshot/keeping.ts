@@ -2,11 +2,11 @@
  * Which snapshots are still needed, and on which hosts. The leader asks this to propose, and `apply` asks again, so a
  * late decision never deletes the last replica.
  */
-import { moveOf } from '../../model/move.ts';
-import { DEFAULT_RETENTION } from '../../model/protection.ts';
-import { retained } from '../../model/retention.ts';
-import { hasViewed, holds, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
-import { lineOf } from '../../model/volume.ts';
+import { moveOf } from '../../model/move/move.ts';
+import { retained } from '../../model/snapshot/retention.ts';
+import { hasViewed, holds, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
+import { DEFAULT_RETENTION } from '../../model/volume/protection.ts';
+import { lineOf } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { volumeOf } from '../volume/volume-of.ts';

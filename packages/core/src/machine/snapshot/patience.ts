@@ -3,8 +3,8 @@
  * cost writes. The times are of the wall clock, so that every host can show them. The leader counts on from them
  * with its monotonic clock. Safety does not depend on them.
  */
-import type { Host } from '../../model/host.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { Host } from '../../model/host/host.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 import { dataHostId } from './replicas.ts';
 

@@ -1,9 +1,9 @@
 /** What the log knows about the replicas of a VM. All volumes of a VM are replicated together, at one moment. */
-import type { Host } from '../../model/host.ts';
-import { INTERVAL_MIN_SECONDS } from '../../model/protection.ts';
-import type { Snapshot } from '../../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { lineOf } from '../../model/volume.ts';
+import type { Host } from '../../model/host/host.ts';
+import type { Snapshot } from '../../model/snapshot/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { INTERVAL_MIN_SECONDS } from '../../model/volume/protection.ts';
+import { lineOf } from '../../model/volume/volume.ts';
 import type { ClusterState } from '../state/state.ts';
 import { holdersOf, snapshotsOf } from './find.ts';
 

@@ -1,16 +1,22 @@
 /** Requests for snapshots. The host with the data takes each one later, and reports it. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { unsavedText } from '../../model/data-place-text.ts';
-import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
-import { isArriving } from '../../model/live.ts';
-import { copyMib } from '../../model/mirror.ts';
-import { isLeaving, streamOf } from '../../model/move.ts';
-import { poolAbilities, poolFailure } from '../../model/pool.ts';
-import { SNAPSHOTS_MAX, type Snapshot, type SnapshotPurpose, snapshotId, snapshotIndex } from '../../model/snapshot.ts';
-import { isRenaming, type Vm, vmVolumes } from '../../model/vm.ts';
-import { unsavedPlaces } from '../../model/vm-data.ts';
-import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import { copyMib } from '../../model/mirror/mirror.ts';
+import { isArriving } from '../../model/move/live.ts';
+import { isLeaving, streamOf } from '../../model/move/move.ts';
+import {
+  SNAPSHOTS_MAX,
+  type Snapshot,
+  type SnapshotPurpose,
+  snapshotId,
+  snapshotIndex,
+} from '../../model/snapshot/snapshot.ts';
+import { isRenaming, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { unsavedText } from '../../model/volume/data-place-text.ts';
+import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
+import { poolAbilities, poolFailure } from '../../model/volume/pool.ts';
+import { unsavedPlaces } from '../../model/volume/vm-data.ts';
+import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 import { jobFilling } from '../backup/queue.ts';
 import { inForce } from '../in-force.ts';
 import { dataRefusal } from '../project/quota.ts';

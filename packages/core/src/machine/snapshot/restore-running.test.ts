@@ -1,6 +1,6 @@
 /** Restores of a VM that runs, and of a snapshot from before a new disk. */
 import t from 'tap';
-import { wantedSpec } from '../../model/pending.ts';
+import { wantedSpec } from '../../model/pending/pending.ts';
 import { RunningCluster } from '../pending/test-cluster.ts';
 import { said } from './test-cluster.ts';
 

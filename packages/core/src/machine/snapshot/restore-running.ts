@@ -2,8 +2,8 @@
  * Restores a snapshot of a VM that runs: it shuts down, gets the volumes, and starts again. The log has each step, so
  * the VM also starts again if the client is gone, or if the restore has become impossible meanwhile.
  */
-import { withRoom } from '../../model/reservation.ts';
-import type { Vm } from '../../model/vm.ts';
+import { withRoom } from '../../model/placement/reservation.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';

@@ -4,10 +4,10 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Host } from '../../model/host.ts';
-import { isPending, type Snapshot, type SnapshotPart, snapshotIndex } from '../../model/snapshot.ts';
-import { type PastRevision, type Vm, vmVolumes } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import type { Host } from '../../model/host/host.ts';
+import { isPending, type Snapshot, type SnapshotPart, snapshotIndex } from '../../model/snapshot/snapshot.ts';
+import { type PastRevision, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import {
   lineOf,
   madeAt,
@@ -16,7 +16,7 @@ import {
   type VmVolume,
   volumeUid,
   withoutPoolMove,
-} from '../../model/volume.ts';
+} from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import { withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';

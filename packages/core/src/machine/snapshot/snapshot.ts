@@ -1,6 +1,6 @@
 /** The life of a snapshot: its host takes it, other hosts fetch it, and a user or the leader deletes it. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type Holder, holds, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
+import { type Holder, holds, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
 import { snapshotsInWork } from '../backup/bases.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';

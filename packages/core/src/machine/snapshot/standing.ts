@@ -1,6 +1,6 @@
 /** Why the replicas or the scheduled snapshots of a VM do not work. */
-import { holds, isPending, SNAPSHOTS_MAX, type Snapshot } from '../../model/snapshot.ts';
-import type { Vm } from '../../model/vm.ts';
+import { holds, isPending, SNAPSHOTS_MAX, type Snapshot } from '../../model/snapshot/snapshot.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 import { type OwnedVolume, snapshotsOf } from './find.ts';
 import { poolProblem } from './request.ts';

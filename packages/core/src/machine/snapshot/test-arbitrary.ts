@@ -1,7 +1,7 @@
 /** Random histories of a VM with data, for property tests. Most steps fit the current state. */
 import fc from 'fast-check';
 import { SnapshotControl } from '../../control/snapshots.ts';
-import { vmVolumes } from '../../model/vm.ts';
+import { vmVolumes } from '../../model/vm/vm.ts';
 import type { Command } from '../command.ts';
 import { newestReplica } from './replicas.ts';
 import { DataCluster } from './test-cluster.ts';

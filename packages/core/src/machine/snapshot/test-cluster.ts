@@ -2,9 +2,9 @@
 import { SnapshotControl } from '../../control/snapshots.ts';
 import { reconcileSnapshots } from '../../host/snapshots/reconcile.ts';
 import { reconcileVolumes } from '../../host/volumes/reconcile.ts';
-import type { PoolAbilities, PoolSettings } from '../../model/pool.ts';
-import type { Snapshot } from '../../model/snapshot.ts';
-import { type Vm, type VmSpecInput, vmVolumes } from '../../model/vm.ts';
+import type { Snapshot } from '../../model/snapshot/snapshot.ts';
+import { type Vm, type VmSpecInput, vmVolumes } from '../../model/vm/vm.ts';
+import type { PoolAbilities, PoolSettings } from '../../model/volume/pool.ts';
 import type { ObservedSnapshot, SnapshotAction } from '../../ports/snapshots.ts';
 import type { ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
 import type { Command } from '../command.ts';

@@ -1,6 +1,6 @@
 /** Replicas whose source has only a view, and the progress of long copies. */
 import t from 'tap';
-import { holds } from '../../model/snapshot.ts';
+import { holds } from '../../model/snapshot/snapshot.ts';
 import { snapshotsOf } from './find.ts';
 import { replicaHosts } from './standing.ts';
 import { DataCluster } from './test-cluster.ts';

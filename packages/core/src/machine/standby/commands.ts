@@ -1,7 +1,7 @@
 /** Commands about the standby hosts of VMs. */
 import { z } from 'zod';
-import { STANDBY_MAX, standbyReportFields } from '../../model/standby.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
+import { STANDBY_MAX, standbyReportFields } from '../../model/standby/standby.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { hostId, uid } from '../command-fields.ts';
 
 /** Maximum number of VMs in one command. */

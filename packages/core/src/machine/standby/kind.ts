@@ -1,7 +1,7 @@
 /** Standby hosts: the leader's choices, and the reports of the chosen hosts. */
-import { problemWith, STANDBY_SINCE } from '../../model/standby.ts';
-import type { Vm } from '../../model/vm.ts';
-import { wantedBuild } from '../../model/wanted-build.ts';
+import { problemWith, STANDBY_SINCE } from '../../model/standby/standby.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { wantedBuild } from '../../model/vm/wanted-build.ts';
 import { kind } from '../kind.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';

@@ -1,10 +1,10 @@
 /** Which VMs need standby hosts, and which of those are ready. */
 
-import type { Host } from '../../model/host.ts';
-import { holdsRunner } from '../../model/standby.ts';
-import { isFenced, type Vm, vmVolumes } from '../../model/vm.ts';
-import { mayLoseData } from '../../model/vm-data.ts';
-import { wantedBuild } from '../../model/wanted-build.ts';
+import type { Host } from '../../model/host/host.ts';
+import { holdsRunner } from '../../model/standby/standby.ts';
+import { isFenced, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { wantedBuild } from '../../model/vm/wanted-build.ts';
+import { mayLoseData } from '../../model/volume/vm-data.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Whether the VM should run, and could continue elsewhere if its host were lost: automatically or by hand. */

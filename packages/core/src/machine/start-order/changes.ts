@@ -1,8 +1,8 @@
 /** What new specs and renames do to the start order. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { cycleText, predecessorNames } from '../../model/start-order.ts';
-import type { Vm, VmSpec } from '../../model/vm.ts';
-import { localName } from '../../model/vm-name.ts';
+import { cycleText, predecessorNames } from '../../model/start-order/start-order.ts';
+import type { Vm, VmSpec } from '../../model/vm/vm.ts';
+import { localName } from '../../model/vm/vm-name.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 import { cycleOf, predecessorsOf, successorsOf, vmOrSet } from './graph.ts';

@@ -1,7 +1,8 @@
 /** The predecessors and successors of VMs in the state. The name of a set stands for its VMs. */
-import { chainTo, predecessorNames } from '../../model/start-order.ts';
-import type { Vm } from '../../model/vm.ts';
-import { isMember, memberName, templateRevision, type VmSet } from '../../model/vm-set.ts';
+
+import { isMember, memberName, templateRevision, type VmSet } from '../../model/set/vm-set.ts';
+import { chainTo, predecessorNames } from '../../model/start-order/start-order.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Time in seconds that a host which shuts down gives the hosts of its VMs' successors to announce their own shutdown. */

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import t from 'tap';
 import { planCollection } from '../../collection/plan.ts';
-import { inStartOrder } from '../../model/start-order.ts';
-import { vmSpecSchema } from '../../model/vm.ts';
+import { inStartOrder } from '../../model/start-order/start-order.ts';
+import { vmSpecSchema } from '../../model/vm/vm.ts';
 import { newVmNotes } from '../../notes/new-vm.ts';
 import type { CommandResult } from '../command-result.ts';
 import { SampleCluster, sampleSpec } from '../sample.ts';

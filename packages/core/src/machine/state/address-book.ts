@@ -12,8 +12,8 @@ import {
   parseRange,
   parseSubnet,
   type Subnet,
-} from '../../model/ip.ts';
-import type { HostAddress, Network, NetworkSpec, ReleasedAddress } from '../../model/network.ts';
+} from '../../model/network/ip.ts';
+import type { HostAddress, Network, NetworkSpec, ReleasedAddress } from '../../model/network/network.ts';
 
 /** The addresses of one IP version of a network. */
 export interface SubnetPlan {

@@ -1,5 +1,5 @@
 /** Looks up hosts by id, by name and by peer id. */
-import type { Host } from '../../model/host.ts';
+import type { Host } from '../../model/host/host.ts';
 import { same } from './difference.ts';
 
 /** Whether the others talk to both in the same way. */

@@ -1,7 +1,7 @@
 /** Indexes over images and the VMs that need them. Like all indexes, they are derived and never stored. */
-import { type Image, imageNameFor } from '../../model/image.ts';
-import { neededImages } from '../../model/image-uses.ts';
-import type { Vm } from '../../model/vm.ts';
+import { type Image, imageNameFor } from '../../model/image/image.ts';
+import { neededImages } from '../../model/image/image-uses.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 
 function count(index: Map<string, Set<string>>, key: string, name: string, by: 1 | -1): void {
   const names = index.get(key) ?? new Set();

@@ -3,17 +3,17 @@
  * pending VMs. They are updated with every change and never stored, since they can be derived from the VMs.
  */
 
-import { ownedAddresses } from '../../model/allocated-texts.ts';
-import type { Device } from '../../model/device.ts';
-import type { Image } from '../../model/image.ts';
-import { displacedBy, moveTargetId } from '../../model/move.ts';
-import type { LabelPair } from '../../model/placement.ts';
-import { isAtRest } from '../../model/reservation.ts';
-import type { Snapshot } from '../../model/snapshot.ts';
-import { predecessorNames } from '../../model/start-order.ts';
-import { isFenced, type Vm, vmPriority, vmVolumes } from '../../model/vm.ts';
-import { awaitsLookup } from '../../model/vm-pins.ts';
-import { isElsewhere, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import type { Device } from '../../model/device/device.ts';
+import type { Image } from '../../model/image/image.ts';
+import { displacedBy, moveTargetId } from '../../model/move/move.ts';
+import { ownedAddresses } from '../../model/network/allocated-texts.ts';
+import type { LabelPair } from '../../model/placement/placement.ts';
+import { isAtRest } from '../../model/placement/reservation.ts';
+import type { Snapshot } from '../../model/snapshot/snapshot.ts';
+import { predecessorNames } from '../../model/start-order/start-order.ts';
+import { isFenced, type Vm, vmPriority, vmVolumes } from '../../model/vm/vm.ts';
+import { awaitsLookup } from '../../model/vm/vm-pins.ts';
+import { isElsewhere, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 import { ImageIndexes } from './image-indexes.ts';
 import { LabelCounts } from './label-counts.ts';
 import { type Loads, Occupancy } from './occupancy.ts';

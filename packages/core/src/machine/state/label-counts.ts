@@ -1,5 +1,5 @@
 /** Counts the VMs with each label, by place. */
-import type { LabelPair } from '../../model/placement.ts';
+import type { LabelPair } from '../../model/placement/placement.ts';
 
 /** Identifies a place: the id of a host or the name of a zone. */
 export type PlaceKey = number | string;

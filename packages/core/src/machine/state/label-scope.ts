@@ -4,9 +4,9 @@
  */
 
 import type { Labels } from '../../model/names.ts';
-import { type LabelPair, labelPairs } from '../../model/placement.ts';
-import type { Vm } from '../../model/vm.ts';
-import { DEFAULT_PROJECT, projectOf } from '../../model/vm-name.ts';
+import { type LabelPair, labelPairs } from '../../model/placement/placement.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { DEFAULT_PROJECT, projectOf } from '../../model/vm/vm-name.ts';
 
 type Labelled = Pick<Vm, 'name' | 'spec'>;
 

@@ -3,12 +3,12 @@
  * counted by project; see `label-scope.ts`.
  */
 
-import type { Device } from '../../model/device.ts';
-import { claimedDevices } from '../../model/device-uses.ts';
-import type { Resources } from '../../model/host.ts';
-import type { Domain, LabelPair } from '../../model/placement.ts';
-import { heldResources, type Vm, vmVolumes } from '../../model/vm.ts';
-import { isElsewhere } from '../../model/volume.ts';
+import type { Device } from '../../model/device/device.ts';
+import { claimedDevices } from '../../model/device/device-uses.ts';
+import type { Resources } from '../../model/host/host.ts';
+import type { Domain, LabelPair } from '../../model/placement/placement.ts';
+import { heldResources, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { isElsewhere } from '../../model/volume/volume.ts';
 import type { ImageIndexes } from './image-indexes.ts';
 import { LabelCounts, type PlaceKey } from './label-counts.ts';
 import { inProject, pairsInProject } from './label-scope.ts';

@@ -2,13 +2,20 @@
  * Resource usage by project, updated with every change, so that checking a quota costs the same for any number of VMs.
  */
 
-import type { Image } from '../../model/image.ts';
-import { displacedBy } from '../../model/move.ts';
-import { type Amounts, NO_AMOUNTS, quotaUse, scheduleUse, snapshotUse, volumeUse } from '../../model/project.ts';
-import type { Snapshot } from '../../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { DEFAULT_PROJECT, projectOf } from '../../model/vm-name.ts';
-import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import type { Image } from '../../model/image/image.ts';
+import { displacedBy } from '../../model/move/move.ts';
+import {
+  type Amounts,
+  NO_AMOUNTS,
+  quotaUse,
+  scheduleUse,
+  snapshotUse,
+  volumeUse,
+} from '../../model/project/project.ts';
+import type { Snapshot } from '../../model/snapshot/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { DEFAULT_PROJECT, projectOf } from '../../model/vm/vm-name.ts';
+import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 
 /** Resource usage of one project. */
 export interface ProjectUse {

@@ -6,7 +6,7 @@
 import { Packr } from 'msgpackr/pack';
 import { z } from 'zod';
 import { ERROR_CODES, N3xError } from '../../base/errors.ts';
-import { type ReleasedAddress, releasedAddressSchema } from '../../model/network.ts';
+import { type ReleasedAddress, releasedAddressSchema } from '../../model/network/network.ts';
 import { type ClusterObject, nameOf, OBJECT_SCHEMAS } from '../../model/object.ts';
 import type { CommandResult } from '../command-result.ts';
 import { hasParts, inOrder } from './in-order.ts';

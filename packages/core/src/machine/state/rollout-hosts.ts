@@ -1,5 +1,5 @@
 /** An index of one rollout's hosts. Every host applies every turn, so a turn must not read the records of all hosts. */
-import { isTaken, type RolloutHost, type RolloutStep } from '../../model/rollout-host.ts';
+import { isTaken, type RolloutHost, type RolloutStep } from '../../model/rollout/rollout-host.ts';
 
 function mayHoldUp(one: RolloutHost): boolean {
   return isTaken(one) || one.step === 'returned' || one.step === 'failed' || one.ill === true || one.vms !== undefined;

@@ -1,6 +1,6 @@
 /** Indexes over snapshots and the lines of volumes. Like all indexes, they are derived and never stored. */
-import { type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
-import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume.ts';
+import { type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
+import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 
 /** Values by key. A value may be added twice, so the order of the changes within an entry does not matter. */
 class Counted<Key> {

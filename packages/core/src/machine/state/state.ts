@@ -5,12 +5,12 @@
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES, N3xError } from '../../base/errors.ts';
-import type { Cluster } from '../../model/cluster.ts';
+import type { Cluster } from '../../model/cluster/cluster.ts';
 import type { ClusterEvent } from '../../model/event.ts';
-import type { Host } from '../../model/host.ts';
-import type { ReleasedAddress } from '../../model/network.ts';
+import type { Host } from '../../model/host/host.ts';
+import type { ReleasedAddress } from '../../model/network/network.ts';
 import type { Subject } from '../../model/object.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { AddressBook } from './address-book.ts';
 import { STATE_LIMITS, type StateLimits } from './history.ts';
 import type { VmIndexes } from './indexes.ts';

@@ -4,11 +4,11 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import type { Cluster } from '../../model/cluster.ts';
-import { type Host, hostZone } from '../../model/host.ts';
+import type { Cluster } from '../../model/cluster/cluster.ts';
+import { type Host, hostZone } from '../../model/host/host.ts';
 import { nameOf, type Subject } from '../../model/object.ts';
 import { SUBJECT_KINDS, type SubjectKind, type Subjects } from '../../model/object-kinds.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { AddressBook } from './address-book.ts';
 import { History, type StateLimits } from './history.ts';
 import { HostTable } from './host-table.ts';

@@ -4,11 +4,11 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import type { Stamp } from '../../model/actor.ts';
 import type { ClusterEvent } from '../../model/event.ts';
-import type { ReleasedAddress } from '../../model/network.ts';
+import type { ReleasedAddress } from '../../model/network/network.ts';
 import { type ClusterObject, nameOf, type ObjectChange, type Subject } from '../../model/object.ts';
-import type { Vm, VmStatus } from '../../model/vm.ts';
+import type { Stamp } from '../../model/user/actor.ts';
+import type { Vm, VmStatus } from '../../model/vm/vm.ts';
 import { copyOf, inOrder } from './in-order.ts';
 import { type ObjectRecordChange, type RecordObject, type RequestRecord, recordKey } from './record-codec.ts';
 import type { ClusterState } from './state.ts';

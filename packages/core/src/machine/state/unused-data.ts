@@ -2,7 +2,7 @@
  * The images in a pool that no guest can fill: replaced volumes, and the old copies of moved ones. From command format 8
  * on, they count by their data.
  */
-import { type StoredVolume, usedMib, type VmVolume } from '../../model/volume.ts';
+import { type StoredVolume, usedMib, type VmVolume } from '../../model/volume/volume.ts';
 
 /** One such image. */
 export interface UnusedImage {

@@ -1,8 +1,14 @@
 /** Commands about users, keys and policies. */
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
-import { grantSchema } from '../../model/role.ts';
-import { deviceSchema, keyIdSchema, policyTextSchema, secretHashSchema, userNameSchema } from '../../model/user.ts';
+import { grantSchema } from '../../model/user/role.ts';
+import {
+  deviceSchema,
+  keyIdSchema,
+  policyTextSchema,
+  secretHashSchema,
+  userNameSchema,
+} from '../../model/user/user.ts';
 import { hostId } from '../command-fields.ts';
 
 const name = userNameSchema;

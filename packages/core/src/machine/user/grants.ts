@@ -1,6 +1,6 @@
 /** Rules for all commands that give or take rights. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { covers, type Grant, grantText } from '../../model/role.ts';
+import { covers, type Grant, grantText } from '../../model/user/role.ts';
 import { findProject } from '../project/find.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { no, notFound, type Verdict } from '../verdict.ts';

@@ -1,6 +1,6 @@
 /** Invariants of users and keys. */
-import type { Grant } from '../../model/role.ts';
-import { fullKeyName } from '../../model/user.ts';
+import type { Grant } from '../../model/user/role.ts';
+import { fullKeyName } from '../../model/user/user.ts';
 import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';
 

@@ -1,7 +1,7 @@
 /** Keys: invitations, logins, and keys of machines. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { SOCKET_PRINCIPAL } from '../../model/actor.ts';
-import { grantText } from '../../model/role.ts';
+import { SOCKET_PRINCIPAL } from '../../model/user/actor.ts';
+import { grantText } from '../../model/user/role.ts';
 import {
   DAY_MS,
   fullKeyName,
@@ -11,7 +11,7 @@ import {
   LOGIN_LIFE_MS,
   principalOf,
   USER_KEYS_MAX,
-} from '../../model/user.ts';
+} from '../../model/user/user.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';

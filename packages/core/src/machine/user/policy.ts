@@ -1,6 +1,6 @@
 /** Policies. The state machine stores their text and never parses it. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { POLICIES_MAX, type Policy } from '../../model/user.ts';
+import { POLICIES_MAX, type Policy } from '../../model/user/user.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { UserCommand } from './commands.ts';

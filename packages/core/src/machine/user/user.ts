@@ -1,7 +1,7 @@
 /** Users and their grants. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { covers, type Grant, grantText } from '../../model/role.ts';
-import { GRANTS_MAX, keyIdOf, USERS_MAX, type User } from '../../model/user.ts';
+import { covers, type Grant, grantText } from '../../model/user/role.ts';
+import { GRANTS_MAX, keyIdOf, USERS_MAX, type User } from '../../model/user/user.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { UserCommand } from './commands.ts';

@@ -1,11 +1,11 @@
 /** Adopts microVMs that existed on a host before, and hands VMs back. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { UNKNOWN_PLACE } from '../../model/data-place.ts';
-import { usedDevices } from '../../model/device-uses.ts';
-import { isArriving } from '../../model/live.ts';
-import { isRenaming } from '../../model/vm.ts';
-import { declaredVolumes } from '../../model/vm-data.ts';
+import { usedDevices } from '../../model/device/device-uses.ts';
+import { isArriving } from '../../model/move/live.ts';
+import { isRenaming } from '../../model/vm/vm.ts';
+import { UNKNOWN_PLACE } from '../../model/volume/data-place.ts';
+import { declaredVolumes } from '../../model/volume/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { takeAddresses } from '../network/address-allocation.ts';

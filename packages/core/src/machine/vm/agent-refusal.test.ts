@@ -1,5 +1,5 @@
 import t from 'tap';
-import { vmSpecSchema } from '../../model/vm.ts';
+import { vmSpecSchema } from '../../model/vm/vm.ts';
 import { JudgedCluster } from '../test-judged.ts';
 
 t.test('a probe by the agent needs a guest that has one', async (t) => {

@@ -1,7 +1,7 @@
 /** Refuses a probe by the guest agent where it could never pass. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { FIRST_HARDWARE, hardwareOf } from '../../model/hardware-revision.ts';
-import type { Vm } from '../../model/vm.ts';
+import { FIRST_HARDWARE, hardwareOf } from '../../model/vm/hardware-revision.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { no, type Verdict } from '../verdict.ts';
 
 /** In the first hardware revision, a generated guest has an agent only for its mounted volumes. A module may add one. */

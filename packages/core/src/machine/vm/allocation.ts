@@ -4,9 +4,16 @@
  * so that this still works after sixteen million VMs.
  */
 
-import type { InterfacePairs } from '../../model/interface-pairs.ts';
-import { OWN_MAC_PREFIX } from '../../model/mac.ts';
-import { type Allocation, type Forward, INTERFACES_MAX, type Interface, type Vm, type VmSpec } from '../../model/vm.ts';
+import type { InterfacePairs } from '../../model/network/interface-pairs.ts';
+import { OWN_MAC_PREFIX } from '../../model/network/mac.ts';
+import {
+  type Allocation,
+  type Forward,
+  INTERFACES_MAX,
+  type Interface,
+  type Vm,
+  type VmSpec,
+} from '../../model/vm/vm.ts';
 import { CID_BASE, vmSlot } from '../state/indexes.ts';
 import type { ClusterState } from '../state/state.ts';
 

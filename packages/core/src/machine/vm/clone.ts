@@ -4,18 +4,18 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { clonedSpec, guestNotes } from '../../model/clone-spec.ts';
-import type { Cluster } from '../../model/cluster.ts';
-import { dataPlacesText } from '../../model/data-place-text.ts';
-import { hardwareOf } from '../../model/hardware-revision.ts';
-import type { Host } from '../../model/host.ts';
-import { poolEngine } from '../../model/mirror.ts';
-import { poolAbilities } from '../../model/pool.ts';
-import { type Snapshot, snapshotId, snapshotIndex } from '../../model/snapshot.ts';
-import { bootOf, type Vm, type VmSpec, vmSpecSchema, vmVolumes } from '../../model/vm.ts';
-import { declarationsOf, unsavedPlaces } from '../../model/vm-data.ts';
-import { ownPins } from '../../model/vm-pins.ts';
-import { DEFAULT_POOL, lineOf, madeAt, type VmVolume } from '../../model/volume.ts';
+import type { Cluster } from '../../model/cluster/cluster.ts';
+import type { Host } from '../../model/host/host.ts';
+import { poolEngine } from '../../model/mirror/mirror.ts';
+import { type Snapshot, snapshotId, snapshotIndex } from '../../model/snapshot/snapshot.ts';
+import { clonedSpec, guestNotes } from '../../model/vm/clone-spec.ts';
+import { hardwareOf } from '../../model/vm/hardware-revision.ts';
+import { bootOf, type Vm, type VmSpec, vmSpecSchema, vmVolumes } from '../../model/vm/vm.ts';
+import { ownPins } from '../../model/vm/vm-pins.ts';
+import { dataPlacesText } from '../../model/volume/data-place-text.ts';
+import { poolAbilities } from '../../model/volume/pool.ts';
+import { declarationsOf, unsavedPlaces } from '../../model/volume/vm-data.ts';
+import { DEFAULT_POOL, lineOf, madeAt, type VmVolume } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';

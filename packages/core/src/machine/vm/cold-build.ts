@@ -1,5 +1,5 @@
 /** A build that was requested for a VM without a process. Until it is made, the VM has the size that its spec names. */
-import { isHalted, type Vm } from '../../model/vm.ts';
+import { isHalted, type Vm } from '../../model/vm/vm.ts';
 import { hasConfirmedStop } from '../volume/quiet.ts';
 
 /** Whether the VM has no process, and its host starts none for an entry up to this one. */

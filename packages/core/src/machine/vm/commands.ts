@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
 import { since } from '../../model/since.ts';
-import { INTERFACES_MAX, interfaceSchema, powerSchema, vmSpecSchema, vmStatusSchema } from '../../model/vm.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
-import { snapshotIdSchema } from '../../model/volume.ts';
+import { INTERFACES_MAX, interfaceSchema, powerSchema, vmSpecSchema, vmStatusSchema } from '../../model/vm/vm.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
+import { snapshotIdSchema } from '../../model/volume/volume.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
 /** Maximum number of ports in one report. */

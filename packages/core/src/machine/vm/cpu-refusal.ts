@@ -2,6 +2,8 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { nearest } from '../../base/near-miss.ts';
+import type { Host } from '../../model/host/host.ts';
+import { EMULATED } from '../../model/move/live.ts';
 import {
   CET,
   CPU_LEVELS,
@@ -10,12 +12,10 @@ import {
   cpuProblem,
   HOST_MODEL,
   parseCpu,
-} from '../../model/cpu-choice.ts';
-import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS } from '../../model/cpu-names.ts';
-import type { Host } from '../../model/host.ts';
-import { withNeeds } from '../../model/hyper-v.ts';
-import { EMULATED } from '../../model/live.ts';
-import type { VmSpec } from '../../model/vm.ts';
+} from '../../model/placement/cpu-choice.ts';
+import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS } from '../../model/placement/cpu-names.ts';
+import { withNeeds } from '../../model/vm/hyper-v.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 

@@ -1,9 +1,9 @@
 import t from 'tap';
 import { droppedVolumeProblem } from '../../host/vm/data-places.ts';
 import { driverVm } from '../../host/vm/want.ts';
-import type { DataPlace } from '../../model/data-place.ts';
-import { type Vm, type VmSpecInput, type VmStatus, vmVolumes } from '../../model/vm.ts';
-import { isDisposable } from '../../model/vm-data.ts';
+import { type Vm, type VmSpecInput, type VmStatus, vmVolumes } from '../../model/vm/vm.ts';
+import type { DataPlace } from '../../model/volume/data-place.ts';
+import { isDisposable } from '../../model/volume/vm-data.ts';
 import { SampleCluster } from '../sample.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
 import { vmWarnings } from '../warning/warnings.ts';

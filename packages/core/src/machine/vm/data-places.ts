@@ -1,11 +1,11 @@
 /** Keeps a VM's list of places with data up to date, and with it the host that the VM is bound to. */
 
-import { type DataPlace, isOnDisk, isSamePlace, PLACES_MAX, UNKNOWN_PLACE } from '../../model/data-place.ts';
-import { dataPlacesText } from '../../model/data-place-text.ts';
-import type { Host } from '../../model/host.ts';
-import { buildGeneration, type Vm, type VmSpec } from '../../model/vm.ts';
-import { countedPlaces, hasOwnCode, placeTypeOf, unsavedPlaces } from '../../model/vm-data.ts';
-import type { DeclaredVolume } from '../../model/volume.ts';
+import type { Host } from '../../model/host/host.ts';
+import { buildGeneration, type Vm, type VmSpec } from '../../model/vm/vm.ts';
+import { type DataPlace, isOnDisk, isSamePlace, PLACES_MAX, UNKNOWN_PLACE } from '../../model/volume/data-place.ts';
+import { dataPlacesText } from '../../model/volume/data-place-text.ts';
+import { countedPlaces, hasOwnCode, placeTypeOf, unsavedPlaces } from '../../model/volume/vm-data.ts';
+import type { DeclaredVolume } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';

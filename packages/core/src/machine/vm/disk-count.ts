@@ -1,5 +1,5 @@
 /** How `apply` judges a VM without `dataPlaces`, before command format 8. Only a count of its disks is known then. */
-import { buildGeneration, type Vm, vmVolumes } from '../../model/vm.ts';
+import { buildGeneration, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 
 /** Whether the user's own Nix code may have given the VM disks that n3x does not manage. */
 export function mayExceedVolumes(vm: Vm): boolean {

@@ -1,12 +1,12 @@
 /** The status of a VM as users see it: the last report, corrected by the state of its host. */
 
-import { DEVICE_MISSING, usedDevices } from '../../model/device-uses.ts';
-import { VOLUMES_DIFFER, volumesDifferProblem } from '../../model/found-volumes-text.ts';
-import type { Host } from '../../model/host.ts';
-import { TROUBLE_TEXT } from '../../model/host-trouble-text.ts';
-import { NO_ROOM } from '../../model/reservation.ts';
-import type { RestartCause } from '../../model/restarting.ts';
-import { isFenced, type Vm, type VmPhase, type VmStatus } from '../../model/vm.ts';
+import { DEVICE_MISSING, usedDevices } from '../../model/device/device-uses.ts';
+import type { Host } from '../../model/host/host.ts';
+import { TROUBLE_TEXT } from '../../model/host/host-trouble-text.ts';
+import type { RestartCause } from '../../model/host/restarting.ts';
+import { NO_ROOM } from '../../model/placement/reservation.ts';
+import { isFenced, type Vm, type VmPhase, type VmStatus } from '../../model/vm/vm.ts';
+import { VOLUMES_DIFFER, volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 
 const AWAY: Readonly<Record<RestartCause | 'restart', string>> = {
   restart: 'is restarting n3xd',

@@ -1,11 +1,11 @@
 /** Failover: moves VMs off a lost host once the leader has seen its lease expire. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { takenFrom } from '../../model/frozen.ts';
-import type { Host } from '../../model/host.ts';
-import { withoutMove } from '../../model/move.ts';
-import { isFenced, isWatched, type Vm, vmVolumes, withoutProcess } from '../../model/vm.ts';
-import { isHostBound } from '../../model/vm-data.ts';
+import type { Host } from '../../model/host/host.ts';
+import { withoutMove } from '../../model/move/move.ts';
+import { takenFrom } from '../../model/vm/frozen.ts';
+import { isFenced, isWatched, type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
+import { isHostBound } from '../../model/volume/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -1,5 +1,5 @@
 /** `vm stop --force` and `vm reset`: the host kills the present process, without a shutdown. */
-import type { Vm } from '../../model/vm.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';

@@ -2,9 +2,9 @@
  * `--host-loss-grace`: no other host starts a VM for that long after its host's lease. So it keeps running meanwhile. Its
  * host counts the time short and the leader long, as they do with the lease.
  */
-import type { Host } from '../../model/host.ts';
-import { leaseTimingOf } from '../../model/lease-timing.ts';
-import type { Vm, VmSpec } from '../../model/vm.ts';
+import type { Host } from '../../model/host/host.ts';
+import { leaseTimingOf } from '../../model/host/lease-timing.ts';
+import type { Vm, VmSpec } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 

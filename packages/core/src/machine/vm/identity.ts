@@ -1,6 +1,6 @@
 /** The identity with which an image-based VM begins. */
-import { isMachineVolume } from '../../model/boot-limits.ts';
-import type { Vm, VmSpec } from '../../model/vm.ts';
+import { isMachineVolume } from '../../model/vm/boot-limits.ts';
+import type { Vm, VmSpec } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 

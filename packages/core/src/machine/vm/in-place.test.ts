@@ -1,6 +1,6 @@
 /** The advice for the disks of a set, followed on the state machine. */
 import t from 'tap';
-import type { Vm, Volume } from '../../model/vm.ts';
+import type { Vm, Volume } from '../../model/vm/vm.ts';
 import { SampleCluster, sampleSpec } from '../sample.ts';
 import { said } from '../snapshot/test-cluster.ts';
 

@@ -1,16 +1,16 @@
 /** The parts of a spec that an update cannot change: how the VM boots, its volumes and its failover. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { bootChangeProblem } from '../../model/boot-rules.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { isFenced, type Vm, type VmSpec, type Volume, vmFailover } from '../../model/vm.ts';
-import { DEFAULT_POOL } from '../../model/volume.ts';
+import { bootChangeProblem } from '../../model/vm/boot-rules.ts';
+import { isFenced, type Vm, type VmSpec, type Volume, vmFailover } from '../../model/vm/vm.ts';
 import {
   commandsText,
   copiedSetAdvice,
   largerSetAdvice,
   otherSetAdvice,
   whileStoppedText,
-} from '../../model/ways-around.ts';
+} from '../../model/vm/ways-around.ts';
+import { DEFAULT_POOL } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import { unknownNetworkHint } from '../network/address-allocation.ts';
 import { assignedAddresses } from '../network/bridged.ts';

@@ -1,9 +1,10 @@
 /** Invariants of VMs and of the indexes over them, recounted from the objects. */
-import { assignedAt } from '../../model/frozen.ts';
-import { type Host, hostCapacity, hostZone } from '../../model/host.ts';
-import { moveOf, moveTargetId } from '../../model/move.ts';
+
+import { type Host, hostCapacity, hostZone } from '../../model/host/host.ts';
+import { moveOf, moveTargetId } from '../../model/move/move.ts';
 import type { ObjectChange } from '../../model/object.ts';
-import type { Vm } from '../../model/vm.ts';
+import { assignedAt } from '../../model/vm/frozen.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { checkVmAddresses } from '../network/invariants.ts';
 import { Owners } from '../owners.ts';
 import { checkNeighbours } from '../placement/invariants.ts';

@@ -1,7 +1,7 @@
 import t from 'tap';
-import { keysOf } from '../../model/guest-keys.ts';
-import { REMOVED_KEYS_MAX } from '../../model/ssh-key.ts';
-import type { Vm } from '../../model/vm.ts';
+import { REMOVED_KEYS_MAX } from '../../model/user/ssh-key.ts';
+import { keysOf } from '../../model/vm/guest-keys.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { changeNotes, effectNotes, returningKeyNotes } from '../../notes/vm-change.ts';
 import { sampleSpec } from '../sample.ts';
 import { JudgedCluster } from '../test-judged.ts';

@@ -1,7 +1,8 @@
 /** Remembers the keys that an image-based VM has lost, because any copy of its disk may bring them back. */
-import { haveSameKeys, keysOf, keysWithout } from '../../model/guest-keys.ts';
-import { REMOVED_KEYS_MAX } from '../../model/ssh-key.ts';
-import { bootOf, type Vm, type VmSpec } from '../../model/vm.ts';
+
+import { REMOVED_KEYS_MAX } from '../../model/user/ssh-key.ts';
+import { haveSameKeys, keysOf, keysWithout } from '../../model/vm/guest-keys.ts';
+import { bootOf, type Vm, type VmSpec } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 

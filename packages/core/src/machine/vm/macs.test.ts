@@ -1,7 +1,7 @@
 import t from 'tap';
 import { specNeeds } from '../../access/needs.ts';
-import { networkSpecSchema } from '../../model/network.ts';
-import { vmSpecSchema } from '../../model/vm.ts';
+import { networkSpecSchema } from '../../model/network/network.ts';
+import { vmSpecSchema } from '../../model/vm/vm.ts';
 import { newerFields } from '../fields-since.ts';
 import { SampleCluster } from '../sample.ts';
 

@@ -1,8 +1,8 @@
 /** Rules for the MACs that a spec chooses. Those that n3x allocates have their own prefix, and cannot collide. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { pairInterfaces } from '../../model/interface-pairs.ts';
-import { chosenMacs, type Vm, type VmSpec } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import { pairInterfaces } from '../../model/network/interface-pairs.ts';
+import { chosenMacs, type Vm, type VmSpec } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';

@@ -1,8 +1,8 @@
 /** What clones and renames share: a VM gets a name that must be free, and the user gets notes. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Vm } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 import { unknownVm } from './vm.ts';

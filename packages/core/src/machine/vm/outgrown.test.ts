@@ -1,5 +1,5 @@
 import t from 'tap';
-import type { Vm } from '../../model/vm.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { explainPlacement } from '../../scheduler/explain.ts';
 import { schedule } from '../../scheduler/schedule.ts';
 import { BOOTSTRAP_POSITION, bootstrapRecords } from '../bootstrap.ts';

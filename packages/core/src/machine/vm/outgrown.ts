@@ -1,10 +1,10 @@
 /** Handles VMs whose build turns out to need more than their host has left. */
 
-import type { Host } from '../../model/host.ts';
-import { hostCapacity } from '../../model/host.ts';
+import type { Host } from '../../model/host/host.ts';
+import { hostCapacity } from '../../model/host/host.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { type Vm, vmResources } from '../../model/vm.ts';
-import { isHostBound, mayLoseData } from '../../model/vm-data.ts';
+import { type Vm, vmResources } from '../../model/vm/vm.ts';
+import { isHostBound, mayLoseData } from '../../model/volume/vm-data.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { lastReady } from './revisions.ts';

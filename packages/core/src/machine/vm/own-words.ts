@@ -1,5 +1,5 @@
 /** Statuses whose message `apply` has composed. All other messages come from a command, and are the same on all hosts. */
-import type { VmStatus } from '../../model/vm.ts';
+import type { VmStatus } from '../../model/vm/vm.ts';
 
 /** The reasons that `apply` gives a VM with a host. */
 const REASONS: ReadonlySet<string> = new Set([

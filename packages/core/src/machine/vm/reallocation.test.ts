@@ -1,8 +1,8 @@
 /** The networks of an existing VM change. */
 import t from 'tap';
-import { networkSpecSchema } from '../../model/network.ts';
-import type { Interface, Vm, VmStatus } from '../../model/vm.ts';
-import { restoresOutdated } from '../../model/wanted-build.ts';
+import { networkSpecSchema } from '../../model/network/network.ts';
+import type { Interface, Vm, VmStatus } from '../../model/vm/vm.ts';
+import { restoresOutdated } from '../../model/vm/wanted-build.ts';
 import { sampleSpec } from '../sample.ts';
 import type { VmSetCommand } from '../set/commands.ts';
 import { JudgedCluster } from '../test-judged.ts';

@@ -5,9 +5,9 @@ import {
   type PairedInterface,
   pairByPosition,
   pairInterfaces,
-} from '../../model/interface-pairs.ts';
-import type { PastRevision, Vm, VmSpec } from '../../model/vm.ts';
-import { FORMER_ADDRESSES_MAX } from '../../model/vm-address.ts';
+} from '../../model/network/interface-pairs.ts';
+import { FORMER_ADDRESSES_MAX } from '../../model/network/vm-address.ts';
+import type { PastRevision, Vm, VmSpec } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import { type AddressDraft, redraftAddresses } from '../network/address-allocation.ts';
 import { withSeen } from '../network/bridged.ts';

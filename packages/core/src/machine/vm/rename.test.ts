@@ -1,8 +1,8 @@
 import t from 'tap';
-import { networkSpecSchema } from '../../model/network.ts';
-import { ruleText } from '../../model/network-rule.ts';
-import { POLICY_LANGUAGE } from '../../model/user.ts';
-import { buildGeneration } from '../../model/vm.ts';
+import { networkSpecSchema } from '../../model/network/network.ts';
+import { ruleText } from '../../model/network/network-rule.ts';
+import { POLICY_LANGUAGE } from '../../model/user/user.ts';
+import { buildGeneration } from '../../model/vm/vm.ts';
 import { underLastNames } from '../backup/stored.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
 

@@ -4,18 +4,18 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { isInside } from '../../model/data-place.ts';
-import { dataPlaceText, placeAdvice, volumeObstacle } from '../../model/data-place-text.ts';
-import { withNamedGuest } from '../../model/flake-attribute.ts';
-import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
-import { isArriving } from '../../model/live.ts';
-import { displacedBy } from '../../model/move.ts';
-import type { Network } from '../../model/network.ts';
-import { type GuestSelector, ruleText } from '../../model/network-rule.ts';
-import { isPending } from '../../model/snapshot.ts';
-import { bootOf, type Vm, vmVolumes } from '../../model/vm.ts';
-import { unsavedPlaces } from '../../model/vm-data.ts';
-import { localName } from '../../model/vm-name.ts';
+import { isArriving } from '../../model/move/live.ts';
+import { displacedBy } from '../../model/move/move.ts';
+import type { Network } from '../../model/network/network.ts';
+import { type GuestSelector, ruleText } from '../../model/network/network-rule.ts';
+import { isPending } from '../../model/snapshot/snapshot.ts';
+import { withNamedGuest } from '../../model/vm/flake-attribute.ts';
+import { bootOf, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { localName } from '../../model/vm/vm-name.ts';
+import { isInside } from '../../model/volume/data-place.ts';
+import { dataPlaceText, placeAdvice, volumeObstacle } from '../../model/volume/data-place-text.ts';
+import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
+import { unsavedPlaces } from '../../model/volume/vm-data.ts';
 import { aboutVm } from '../about.ts';
 import { activeJobs } from '../backup/queue.ts';
 import { snapshotsOf } from '../snapshot/find.ts';

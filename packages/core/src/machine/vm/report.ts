@@ -1,13 +1,13 @@
 /** Applies the reports of hosts about their VMs. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { boundText } from '../../model/data-place-text.ts';
 import type { ClusterEvent } from '../../model/event.ts';
-import { LEASE_LOST } from '../../model/health.ts';
-import { killedText, STOPPED_HARD } from '../../model/killed-text.ts';
-import { isLeaving, moveOf } from '../../model/move.ts';
-import { skippedText } from '../../model/start-order.ts';
-import type { Vm, VmPhase, VmStatus } from '../../model/vm.ts';
+import { isLeaving, moveOf } from '../../model/move/move.ts';
+import { skippedText } from '../../model/start-order/start-order.ts';
+import { LEASE_LOST } from '../../model/vm/health.ts';
+import { killedText, STOPPED_HARD } from '../../model/vm/killed-text.ts';
+import type { Vm, VmPhase, VmStatus } from '../../model/vm/vm.ts';
+import { boundText } from '../../model/volume/data-place-text.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';

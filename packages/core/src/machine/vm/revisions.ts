@@ -1,8 +1,8 @@
 /** The builds of a VM: the next one, and what is kept of past ones. */
 
-import { REVISIONS_MAX } from '../../model/revision.ts';
-import { buildGeneration, type PastRevision, type Vm, type VmSpec, vmResources } from '../../model/vm.ts';
-import { hasOwnCode } from '../../model/vm-data.ts';
+import { REVISIONS_MAX } from '../../model/vm/revision.ts';
+import { buildGeneration, type PastRevision, type Vm, type VmSpec, vmResources } from '../../model/vm/vm.ts';
+import { hasOwnCode } from '../../model/volume/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { withNextBuild } from './cold-build.ts';

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { driverVm } from '../../host/vm/want.ts';
-import { buildGeneration } from '../../model/vm.ts';
+import { buildGeneration } from '../../model/vm/vm.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
 

@@ -1,6 +1,7 @@
 /** What a VM keeps of its present spec when it goes back to an earlier build. */
-import type { PastRevision, Vm, VmSpec, Volume } from '../../model/vm.ts';
-import { VM_FIELDS } from '../../model/vm-fields/table.ts';
+
+import { VM_FIELDS } from '../../model/vm/fields/table.ts';
+import type { PastRevision, Vm, VmSpec, Volume } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -1,10 +1,10 @@
 /** The fields in which two specs differ, and how each new value reaches a running guest. */
 
 import { firstFew } from '../../base/first-few.ts';
-import { fieldWord } from '../../model/pending.ts';
-import type { VmSpec } from '../../model/vm.ts';
-import type { Change } from '../../model/vm-fields/field.ts';
-import { VM_FIELDS } from '../../model/vm-fields/table.ts';
+import { fieldWord } from '../../model/pending/pending.ts';
+import type { Change } from '../../model/vm/fields/field.ts';
+import { VM_FIELDS } from '../../model/vm/fields/table.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
 import { same } from '../state/difference.ts';
 
 /** Maximum number of fields that the cause of a restart names. */

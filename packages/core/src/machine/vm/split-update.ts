@@ -1,8 +1,9 @@
 /** Divides an update into the part that takes effect now, and the part that stays pending. */
-import { FENCE_FIELDS, wantedSpec, withFieldsOf } from '../../model/pending.ts';
-import { switchObstacle } from '../../model/switching.ts';
-import { isFenced, type Vm, type VmSpec } from '../../model/vm.ts';
-import { VM_FIELDS } from '../../model/vm-fields/table.ts';
+
+import { switchObstacle } from '../../model/follow/switching.ts';
+import { FENCE_FIELDS, wantedSpec, withFieldsOf } from '../../model/pending/pending.ts';
+import { VM_FIELDS } from '../../model/vm/fields/table.ts';
+import { isFenced, type Vm, type VmSpec } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';

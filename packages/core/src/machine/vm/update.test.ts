@@ -1,6 +1,6 @@
 /** What `vm update` refuses, and what it says then. */
 import t from 'tap';
-import type { VmSpecInput } from '../../model/vm.ts';
+import type { VmSpecInput } from '../../model/vm/vm.ts';
 import type { CommandResult } from '../command-result.ts';
 import { type SampleCluster, sampleSpec } from '../sample.ts';
 import { JudgedCluster } from '../test-judged.ts';

@@ -1,15 +1,14 @@
 /** Updates and rollbacks of existing VMs. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { boundText } from '../../model/data-place-text.ts';
-import { usedDevices } from '../../model/device-uses.ts';
-import { hostZone } from '../../model/host.ts';
-import { neededImages, newUses } from '../../model/image-uses.ts';
-import { isArriving } from '../../model/live.ts';
-import { isLeaving, withoutMove } from '../../model/move.ts';
-import { wantedSpec, withFieldsOf } from '../../model/pending.ts';
-import { withRoom } from '../../model/reservation.ts';
-import { activeRunner } from '../../model/switching.ts';
+import { usedDevices } from '../../model/device/device-uses.ts';
+import { activeRunner } from '../../model/follow/switching.ts';
+import { hostZone } from '../../model/host/host.ts';
+import { neededImages, newUses } from '../../model/image/image-uses.ts';
+import { isArriving } from '../../model/move/live.ts';
+import { isLeaving, withoutMove } from '../../model/move/move.ts';
+import { wantedSpec, withFieldsOf } from '../../model/pending/pending.ts';
+import { withRoom } from '../../model/placement/reservation.ts';
 import {
   failoverWord,
   heldResources,
@@ -19,7 +18,8 @@ import {
   type VmSpec,
   vmResources,
   vmSpecSchema,
-} from '../../model/vm.ts';
+} from '../../model/vm/vm.ts';
+import { boundText } from '../../model/volume/data-place-text.ts';
 import { aboutVm } from '../about.ts';
 import { protectedSpecRefusal } from '../deletion/guard.ts';
 import { deviceMisfitRefusal } from '../device/uses.ts';

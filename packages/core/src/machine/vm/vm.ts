@@ -1,17 +1,17 @@
 /** Requests of users about VMs: create, start, stop, restart and delete. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { bootProblem } from '../../model/boot-rules.ts';
-import type { Cluster } from '../../model/cluster.ts';
-import { emulationProblem } from '../../model/emulation.ts';
-import { NEWEST_HARDWARE } from '../../model/hardware-revision.ts';
-import { specImages } from '../../model/image-uses.ts';
-import { machineIdOf } from '../../model/machine-id.ts';
-import { isAtRest, keepsRoom } from '../../model/reservation.ts';
-import { forwardProblem, maxLossProblem } from '../../model/spec-rules.ts';
-import { isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
-import type { DeclaredVolume, StoredVolume } from '../../model/volume.ts';
+import type { Cluster } from '../../model/cluster/cluster.ts';
+import { specImages } from '../../model/image/image-uses.ts';
+import { emulationProblem } from '../../model/placement/emulation.ts';
+import { isAtRest, keepsRoom } from '../../model/placement/reservation.ts';
+import { bootProblem } from '../../model/vm/boot-rules.ts';
+import { NEWEST_HARDWARE } from '../../model/vm/hardware-revision.ts';
+import { machineIdOf } from '../../model/vm/machine-id.ts';
+import { forwardProblem, maxLossProblem } from '../../model/vm/spec-rules.ts';
+import { isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
+import type { DeclaredVolume, StoredVolume } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
 import { deviceRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';

@@ -4,11 +4,11 @@
  * `docs/internals/decisions/vouching.md` has the reasons.
  */
 
-import type { KnownBuild, Pin } from '../../model/built.ts';
-import { clusterPins } from '../../model/sources.ts';
-import type { Vm, VmStatus } from '../../model/vm.ts';
-import { buildGeneration } from '../../model/vm.ts';
-import { ownPins } from '../../model/vm-pins.ts';
+import { clusterPins } from '../../model/cluster/sources.ts';
+import type { KnownBuild, Pin } from '../../model/vm/built.ts';
+import type { Vm, VmStatus } from '../../model/vm/vm.ts';
+import { buildGeneration } from '../../model/vm/vm.ts';
+import { ownPins } from '../../model/vm/vm-pins.ts';
 import { revisionOfMember, SOURCES_SINCE } from '../cluster/sources.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';

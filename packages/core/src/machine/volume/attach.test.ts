@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { VmPhase, VmSpecInput } from '../../model/vm.ts';
-import { renamed, type VmVolume } from '../../model/volume.ts';
+import type { VmPhase, VmSpecInput } from '../../model/vm/vm.ts';
+import { renamed, type VmVolume } from '../../model/volume/volume.ts';
 import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';
 import { checkInvariants, checkStep } from '../invariants.ts';

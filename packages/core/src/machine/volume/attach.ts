@@ -4,11 +4,9 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { ROOT_VOLUME } from '../../model/boot-limits.ts';
-import type { DataPlace } from '../../model/data-place.ts';
-import { dataPlaceText, volumeObstacle } from '../../model/data-place-text.ts';
-import { type Host, hostZone } from '../../model/host.ts';
-import { specImages } from '../../model/image-uses.ts';
+import { type Host, hostZone } from '../../model/host/host.ts';
+import { specImages } from '../../model/image/image-uses.ts';
+import { ROOT_VOLUME } from '../../model/vm/boot-limits.ts';
 import {
   bootOf,
   isFenced,
@@ -18,10 +16,12 @@ import {
   type Volume,
   vmResources,
   vmVolumes,
-} from '../../model/vm.ts';
-import { placesOf, placeTypeOf, serves } from '../../model/vm-data.ts';
-import { DEFAULT_POOL, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume.ts';
-import { volumeNameFor } from '../../model/volume-name.ts';
+} from '../../model/vm/vm.ts';
+import type { DataPlace } from '../../model/volume/data-place.ts';
+import { dataPlaceText, volumeObstacle } from '../../model/volume/data-place-text.ts';
+import { placesOf, placeTypeOf, serves } from '../../model/volume/vm-data.ts';
+import { DEFAULT_POOL, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume/volume.ts';
+import { volumeNameFor } from '../../model/volume/volume-name.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import { decision } from '../placement/assign.ts';

@@ -1,14 +1,14 @@
 /** Commands about volumes. */
 
 import { z } from 'zod';
-import { innerPathSchema, PLACES_MAX } from '../../model/data-place.ts';
-import { foundVolumeListSchema, keptVolumesSchema } from '../../model/found-volumes.ts';
 import { nameSchema } from '../../model/names.ts';
-import { protectionChangesSchema } from '../../model/protection.ts';
 import { since } from '../../model/since.ts';
-import { volumeSchema } from '../../model/vm.ts';
-import { vmNameSchema } from '../../model/vm-name.ts';
-import { volumeSizeSchema, volumeUidSchema } from '../../model/volume.ts';
+import { volumeSchema } from '../../model/vm/vm.ts';
+import { vmNameSchema } from '../../model/vm/vm-name.ts';
+import { innerPathSchema, PLACES_MAX } from '../../model/volume/data-place.ts';
+import { foundVolumeListSchema, keptVolumesSchema } from '../../model/volume/found-volumes.ts';
+import { protectionChangesSchema } from '../../model/volume/protection.ts';
+import { volumeSizeSchema, volumeUidSchema } from '../../model/volume/volume.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
 const counter = z.uint32();

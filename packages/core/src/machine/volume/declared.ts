@@ -1,12 +1,19 @@
 /** Volumes for the images and shares of a guest's own configuration. A new, empty place gets its volume unasked. */
-import { type DataPlace, type Declaration, isSamePlace } from '../../model/data-place.ts';
-import { dataPlacesText, volumeObstacle } from '../../model/data-place-text.ts';
-import type { Host } from '../../model/host.ts';
-import { poolEngine } from '../../model/mirror.ts';
-import { type Vm, VOLUMES_MAX, vmVolumes } from '../../model/vm.ts';
-import { bindingPlaces, placesOf } from '../../model/vm-data.ts';
-import { DEFAULT_POOL, diskFileSystemSchema, NEW_VOLUMES_MAX, type VmVolume, volumeUid } from '../../model/volume.ts';
-import { volumeNameFor } from '../../model/volume-name.ts';
+
+import type { Host } from '../../model/host/host.ts';
+import { poolEngine } from '../../model/mirror/mirror.ts';
+import { type Vm, VOLUMES_MAX, vmVolumes } from '../../model/vm/vm.ts';
+import { type DataPlace, type Declaration, isSamePlace } from '../../model/volume/data-place.ts';
+import { dataPlacesText, volumeObstacle } from '../../model/volume/data-place-text.ts';
+import { bindingPlaces, placesOf } from '../../model/volume/vm-data.ts';
+import {
+  DEFAULT_POOL,
+  diskFileSystemSchema,
+  NEW_VOLUMES_MAX,
+  type VmVolume,
+  volumeUid,
+} from '../../model/volume/volume.ts';
+import { volumeNameFor } from '../../model/volume/volume-name.ts';
 import { aboutVm } from '../about.ts';
 import { quotaRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -1,7 +1,7 @@
 /** What is refused while the volumes of a guest differ from its record. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
-import type { Vm } from '../../model/vm.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 

@@ -1,11 +1,11 @@
 import { ERROR_CODES } from '../../base/errors.ts';
-import { ROOT_VOLUME } from '../../model/boot-limits.ts';
-import type { GuestVolume } from '../../model/found-volumes.ts';
-import { foundVolumesText, VOLUMES_DIFFER } from '../../model/found-volumes-text.ts';
-import type { Host } from '../../model/host.ts';
-import { moveOf } from '../../model/move.ts';
-import { bootOf, type Vm, VOLUMES_MAX, type Volume, vmVolumes, withoutProcess } from '../../model/vm.ts';
-import { projectOf } from '../../model/vm-name.ts';
+import type { Host } from '../../model/host/host.ts';
+import { moveOf } from '../../model/move/move.ts';
+import { ROOT_VOLUME } from '../../model/vm/boot-limits.ts';
+import { bootOf, type Vm, VOLUMES_MAX, type Volume, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
+import type { GuestVolume } from '../../model/volume/found-volumes.ts';
+import { foundVolumesText, VOLUMES_DIFFER } from '../../model/volume/found-volumes-text.ts';
 import {
   DEFAULT_POOL,
   lineOf,
@@ -14,7 +14,7 @@ import {
   type StoredVolume,
   type VmVolume,
   withoutPoolMove,
-} from '../../model/volume.ts';
+} from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
 import { isLost } from '../backup/in-place.ts';
 import { endJob } from '../backup/progress.ts';

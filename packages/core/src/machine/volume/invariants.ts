@@ -1,10 +1,10 @@
 /** Invariants of volumes. They are written from the rules, independently of `apply`. */
 
-import type { Host } from '../../model/host.ts';
-import { moveTargetId } from '../../model/move.ts';
-import { poolCapacity } from '../../model/pool.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { madeAt, type StoredVolume, usedMib, type VmVolume } from '../../model/volume.ts';
+import type { Host } from '../../model/host/host.ts';
+import { moveTargetId } from '../../model/move/move.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { poolCapacity } from '../../model/volume/pool.ts';
+import { madeAt, type StoredVolume, usedMib, type VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { volumeOf } from './volume-of.ts';

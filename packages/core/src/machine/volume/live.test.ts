@@ -1,5 +1,5 @@
 import t from 'tap';
-import { vmSchema } from '../../model/vm.ts';
+import { vmSchema } from '../../model/vm/vm.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
 import type { VmReport } from '../vm/commands.ts';
 

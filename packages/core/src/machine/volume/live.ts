@@ -2,11 +2,19 @@
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
-import { lateVolumes } from '../../model/hot-plug.ts';
-import { isArriving } from '../../model/live.ts';
-import { poolEngine } from '../../model/mirror.ts';
-import { isHalted, isRenaming, type Vm, type Volume, vmFailover, vmVolumes, wishGeneration } from '../../model/vm.ts';
-import { DEFAULT_POOL } from '../../model/volume.ts';
+import { poolEngine } from '../../model/mirror/mirror.ts';
+import { isArriving } from '../../model/move/live.ts';
+import {
+  isHalted,
+  isRenaming,
+  type Vm,
+  type Volume,
+  vmFailover,
+  vmVolumes,
+  wishGeneration,
+} from '../../model/vm/vm.ts';
+import { lateVolumes } from '../../model/volume/hot-plug.ts';
+import { DEFAULT_POOL } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';

@@ -4,8 +4,8 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Host } from '../../model/host.ts';
-import type { StoredVolume, VolumeMove } from '../../model/volume.ts';
+import type { Host } from '../../model/host/host.ts';
+import type { StoredVolume, VolumeMove } from '../../model/volume/volume.ts';
 import { hostNameOf } from '../about.ts';
 import { moveMirrored } from '../mirror/take-over.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { described, specToStore } from '../../collection/described.ts';
-import { mapVolumes } from '../../model/vm.ts';
+import { mapVolumes } from '../../model/vm/vm.ts';
 import { formerPoolNotes, poolMoveNotes } from '../../notes/pool-move.ts';
 import { said } from '../snapshot/test-cluster.ts';
 import { inPlaceRefusal } from '../vm/in-place.ts';

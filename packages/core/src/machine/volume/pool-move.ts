@@ -3,15 +3,15 @@
  * its disk. The log follows that rename. docs/internals/decisions/pool-moves.md has the reasons.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { TPM_VOLUME } from '../../model/boot-limits.ts';
-import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
-import type { Host } from '../../model/host.ts';
-import { isArriving } from '../../model/live.ts';
-import { poolEngine } from '../../model/mirror.ts';
-import { blocksReplicas, poolAbilities, poolNames } from '../../model/pool.ts';
-import { isRenaming, type Vm, vmVolumes } from '../../model/vm.ts';
-import type { PoolMove, VmVolume } from '../../model/volume.ts';
-import { commandsText } from '../../model/ways-around.ts';
+import type { Host } from '../../model/host/host.ts';
+import { poolEngine } from '../../model/mirror/mirror.ts';
+import { isArriving } from '../../model/move/live.ts';
+import { TPM_VOLUME } from '../../model/vm/boot-limits.ts';
+import { isRenaming, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { commandsText } from '../../model/vm/ways-around.ts';
+import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
+import { blocksReplicas, poolAbilities, poolNames } from '../../model/volume/pool.ts';
+import type { PoolMove, VmVolume } from '../../model/volume/volume.ts';
 import { activeJobs, jobFilling } from '../backup/queue.ts';
 import type { OwnedVolume } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -1,8 +1,8 @@
 /** Decides from the log whether anything of a VM may be writing to its volumes. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type Vm, type VmPhase, vmVolumes, wishGeneration } from '../../model/vm.ts';
-import type { VmVolume } from '../../model/volume.ts';
+import { type Vm, type VmPhase, vmVolumes, wishGeneration } from '../../model/vm/vm.ts';
+import type { VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';

@@ -1,7 +1,8 @@
 /** Lets volumes follow their mount points into a build with other paths. The host has refused the build if they must not. */
-import { nextPlaceOf } from '../../model/renamed-places.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { serves } from '../../model/vm-data.ts';
+
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { nextPlaceOf } from '../../model/volume/renamed-places.ts';
+import { serves } from '../../model/volume/vm-data.ts';
 import { aboutVm } from '../about.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { declarationOf } from './declared.ts';

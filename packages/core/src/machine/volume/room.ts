@@ -1,10 +1,10 @@
 /** Whether the pools of a host have room for more volumes, and how much of it snapshots must leave to the volumes. */
 
-import type { Host } from '../../model/host.ts';
-import { copiesSnapshots, poolCapacity, poolFailure, poolNames } from '../../model/pool.ts';
+import type { Host } from '../../model/host/host.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { vmVolumes } from '../../model/vm.ts';
-import { lineOf, type StoredVolume, usedMib, type VmVolume } from '../../model/volume.ts';
+import { vmVolumes } from '../../model/vm/vm.ts';
+import { copiesSnapshots, poolCapacity, poolFailure, poolNames } from '../../model/volume/pool.ts';
+import { lineOf, type StoredVolume, usedMib, type VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { Loads } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';

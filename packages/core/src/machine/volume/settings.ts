@@ -1,14 +1,14 @@
 /** Changes of an existing volume that need no stop of its VM: its size, its replicas and its scheduled snapshots. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { isMachineVolume } from '../../model/boot-limits.ts';
-import type { VolumeMirror } from '../../model/mirror.ts';
-import { type Protection, type ProtectionChanges, protectionSchema } from '../../model/protection.ts';
+import type { VolumeMirror } from '../../model/mirror/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { mostRetained } from '../../model/retention.ts';
-import { SNAPSHOTS_MAX } from '../../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import type { VmVolume } from '../../model/volume.ts';
+import { mostRetained } from '../../model/snapshot/retention.ts';
+import { SNAPSHOTS_MAX } from '../../model/snapshot/snapshot.ts';
+import { isMachineVolume } from '../../model/vm/boot-limits.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { type Protection, type ProtectionChanges, protectionSchema } from '../../model/volume/protection.ts';
+import type { VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import { OLD_HOSTS_TEXT } from '../mirror/awaited.ts';
 import { dataRefusal, quotaRefusal } from '../project/quota.ts';

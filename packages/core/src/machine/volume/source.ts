@@ -1,6 +1,6 @@
 /** Names the snapshot, backup or file that a volume is restored from. */
-import { shortId } from '../../model/vm-backups.ts';
-import type { VolumeSource } from '../../model/volume.ts';
+import { shortId } from '../../model/backup/vm-backups.ts';
+import type { VolumeSource } from '../../model/volume/volume.ts';
 import { jobFilling } from '../backup/queue.ts';
 import type { OwnedVolume } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';

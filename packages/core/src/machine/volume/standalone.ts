@@ -1,10 +1,10 @@
 /** Creates volumes without a VM. Such a volume has its room from the start, and its host makes the image. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Host } from '../../model/host.ts';
-import { poolEngine } from '../../model/mirror.ts';
-import { localName, projectOf } from '../../model/vm-name.ts';
-import { DEFAULT_POOL, type StoredVolume, volumeUid } from '../../model/volume.ts';
+import type { Host } from '../../model/host/host.ts';
+import { poolEngine } from '../../model/mirror/mirror.ts';
+import { localName, projectOf } from '../../model/vm/vm-name.ts';
+import { DEFAULT_POOL, type StoredVolume, volumeUid } from '../../model/volume/volume.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { dataRefusal } from '../project/quota.ts';

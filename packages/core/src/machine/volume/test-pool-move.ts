@@ -1,7 +1,8 @@
 /** A cluster whose hosts have a second pool, for tests of moves between pools. */
-import type { PoolAbilities } from '../../model/pool.ts';
-import { type VmSpecInput, vmVolumes } from '../../model/vm.ts';
-import type { VmVolume } from '../../model/volume.ts';
+
+import { type VmSpecInput, vmVolumes } from '../../model/vm/vm.ts';
+import type { PoolAbilities } from '../../model/volume/pool.ts';
+import type { VmVolume } from '../../model/volume/volume.ts';
 import type { CommandResult } from '../command-result.ts';
 import { sampleFacts, sampleSettings } from '../sample.ts';
 import { DataCluster, XFS } from '../snapshot/test-cluster.ts';

@@ -1,6 +1,6 @@
 /** A cluster for tests whose state was restored, and has lost what its hosts did since. */
-import type { GuestVolume } from '../../model/found-volumes.ts';
-import { volumeUid } from '../../model/volume.ts';
+import type { GuestVolume } from '../../model/volume/found-volumes.ts';
+import { volumeUid } from '../../model/volume/volume.ts';
 import { DataCluster } from '../snapshot/test-cluster.ts';
 import { Transaction } from '../state/transaction.ts';
 

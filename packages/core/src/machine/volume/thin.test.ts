@@ -1,6 +1,6 @@
 import t from 'tap';
-import { lowSpace } from '../../model/pool.ts';
-import { vmVolumes } from '../../model/vm.ts';
+import { vmVolumes } from '../../model/vm/vm.ts';
+import { lowSpace } from '../../model/volume/pool.ts';
 import { planRestore, thinNotes } from '../backup/draft.ts';
 import { restoreCommand } from '../backup/restore-command.ts';
 import { sampleFacts, sampleSettings, sampleSpec } from '../sample.ts';

@@ -2,12 +2,12 @@
  * A restore must bring data back on a smaller machine too. So volumes whose sizes do not fit into a pool may still go there
  * if their data does. The pool is then overcommitted, and takes no further volumes.
  */
-import type { Host } from '../../model/host.ts';
-import { poolEngine } from '../../model/mirror.ts';
-import { poolCapacity } from '../../model/pool.ts';
+import type { Host } from '../../model/host/host.ts';
+import { poolEngine } from '../../model/mirror/mirror.ts';
 import { roughSizeMib } from '../../model/quantity.ts';
-import { vmVolumes } from '../../model/vm.ts';
-import { usedMib, type VmVolume } from '../../model/volume.ts';
+import { vmVolumes } from '../../model/vm/vm.ts';
+import { poolCapacity } from '../../model/volume/pool.ts';
+import { usedMib, type VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { isSuperseded } from '../state/unused-data.ts';

@@ -3,15 +3,15 @@
  * data available in its new form. The old form stays valid until one entry ends the transfer, so a failure changes nothing.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { DataPlace } from '../../model/data-place.ts';
-import { dataPlaceText, placeAdvice, volumeObstacle } from '../../model/data-place-text.ts';
-import { volumesDifferProblem } from '../../model/found-volumes-text.ts';
-import type { Host } from '../../model/host.ts';
-import { isArriving } from '../../model/live.ts';
+import type { Host } from '../../model/host/host.ts';
+import { isArriving } from '../../model/move/live.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { isRenaming, type Vm, vmVolumes } from '../../model/vm.ts';
-import { bindingPlaces, declaredVolumes, isHostBound, placesOf } from '../../model/vm-data.ts';
-import type { VmVolume, VolumeTransfer } from '../../model/volume.ts';
+import { isRenaming, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import type { DataPlace } from '../../model/volume/data-place.ts';
+import { dataPlaceText, placeAdvice, volumeObstacle } from '../../model/volume/data-place-text.ts';
+import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
+import { bindingPlaces, declaredVolumes, isHostBound, placesOf } from '../../model/volume/vm-data.ts';
+import type { VmVolume, VolumeTransfer } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
 import { activeJobs } from '../backup/queue.ts';
 import { cloningRefusal } from '../snapshot/find.ts';

@@ -1,6 +1,6 @@
 /** Finds volumes with and without a VM. */
-import type { Vm } from '../../model/vm.ts';
-import type { StoredVolume, VmVolume } from '../../model/volume.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import type { StoredVolume, VmVolume } from '../../model/volume/volume.ts';
 import type { ClusterState } from '../state/state.ts';
 import { notFound, type Verdict } from '../verdict.ts';
 

@@ -1,10 +1,10 @@
 /** Volumes: hosts create, write and remove them; users delete them and replace them with empty ones. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Host } from '../../model/host.ts';
-import { startImages } from '../../model/image-uses.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import { type VmVolume, volumeUid } from '../../model/volume.ts';
+import type { Host } from '../../model/host/host.ts';
+import { startImages } from '../../model/image/image-uses.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { type VmVolume, volumeUid } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';

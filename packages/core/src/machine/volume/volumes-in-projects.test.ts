@@ -1,6 +1,6 @@
 /** Volumes of VMs in projects: begun anew, left behind, taken over, and what of it counts against quotas. */
 import t from 'tap';
-import type { VmSpecInput } from '../../model/vm.ts';
+import type { VmSpecInput } from '../../model/vm/vm.ts';
 import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';
 import { checkInvariants, checkStep } from '../invariants.ts';

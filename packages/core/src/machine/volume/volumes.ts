@@ -5,8 +5,8 @@
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Host } from '../../model/host.ts';
-import { canTakeOver } from '../../model/mirror.ts';
+import type { Host } from '../../model/host/host.ts';
+import { canTakeOver } from '../../model/mirror/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import {
   mapVolumes,
@@ -16,8 +16,8 @@ import {
   VOLUMES_MAX,
   type Volume,
   vmVolumes,
-} from '../../model/vm.ts';
-import { mayLoseData } from '../../model/vm-data.ts';
+} from '../../model/vm/vm.ts';
+import { mayLoseData } from '../../model/volume/vm-data.ts';
 import {
   DEFAULT_POOL,
   type DeclaredVolume,
@@ -27,7 +27,7 @@ import {
   type VmVolume,
   volumeUid,
   withoutPoolMove,
-} from '../../model/volume.ts';
+} from '../../model/volume/volume.ts';
 import { jobFilling } from '../backup/queue.ts';
 import { inForce } from '../in-force.ts';
 import { takeOver } from '../mirror/take-over.ts';

@@ -1,5 +1,5 @@
 /** What the comparisons of mirrors have found, and the comparisons that do not end. */
-import { COMPARE_MS } from '../../model/mirror.ts';
+import { COMPARE_MS } from '../../model/mirror/mirror.ts';
 import { mirrored } from '../mirror/mirrored.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Loss } from './losses.ts';

@@ -2,11 +2,12 @@
  * How old the newest backup, replica and snapshot of a VM are, and whether that is as asked. Lists, warnings, doctor and
  * the metrics all take their answer from here.
  */
-import { type CopyKind, isAhead } from '../../model/copies.ts';
-import { type Snapshot, snapshotIndex } from '../../model/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
-import type { VmVolume } from '../../model/volume.ts';
-import type { WarningCode } from '../../model/warning.ts';
+
+import { type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { type CopyKind, isAhead } from '../../model/volume/copies.ts';
+import type { VmVolume } from '../../model/volume/volume.ts';
+import type { WarningCode } from '../../model/warning/warning.ts';
 import { hasLabels, OVERDUE_HOURS, selects, withoutBackupSinceMs } from '../backup/due.ts';
 import { backupsOf, failuresOf } from '../backup/record.ts';
 import { holdersOf } from '../snapshot/find.ts';

@@ -1,7 +1,8 @@
 /** What needs a person among the images and shares of a guest's own configuration. */
-import { boundText } from '../../model/data-place-text.ts';
+
 import { formatSizeMib } from '../../model/quantity.ts';
-import { type Vm, vmVolumes } from '../../model/vm.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { boundText } from '../../model/volume/data-place-text.ts';
 
 /** A share had no limit before it became a volume, so its user may not be watching its size. */
 export function fullShareProblem(vm: Vm): string | undefined {

@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { DiskTrouble } from '../../model/disk-trouble.ts';
-import type { Shortage } from '../../model/space.ts';
+import type { DiskTrouble } from '../../model/host/disk-trouble.ts';
+import type { Shortage } from '../../model/host/space.ts';
 import { sampleFacts, sampleSettings } from '../sample.ts';
 import { DataCluster } from '../snapshot/test-cluster.ts';
 import { warningsOf } from './warnings.ts';

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { FollowCluster } from '../../host/follow/test-cluster.ts';
-import { DAY_MS, keyIdOf } from '../../model/user.ts';
+import { DAY_MS, keyIdOf } from '../../model/user/user.ts';
 import { SampleCluster, SAMPLE_START_MS as START, sampleFacts, sampleSettings } from '../sample.ts';
 import { warningsOf } from './warnings.ts';
 

@@ -1,7 +1,7 @@
 /** The credentials that are about to expire. Logins last while they are used, and a host's own certificate never expires. */
-import type { Host } from '../../model/host.ts';
-import { DAY_MS, fullKeyName, type Key } from '../../model/user.ts';
-import type { Warning, WarningCode } from '../../model/warning.ts';
+import type { Host } from '../../model/host/host.ts';
+import { DAY_MS, fullKeyName, type Key } from '../../model/user/user.ts';
+import type { Warning, WarningCode } from '../../model/warning/warning.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 

@@ -1,8 +1,8 @@
 /** Whether the copies, checks and tests of a schedule are as asked. Lists and warnings take their answer from here. */
 import { firstFew } from '../../base/first-few.ts';
-import type { FollowUp, Standing } from '../../model/backup-follow-ups.ts';
-import type { BackupSchedule } from '../../model/backup-schedule.ts';
-import type { WarningCode } from '../../model/warning.ts';
+import type { FollowUp, Standing } from '../../model/backup/backup-follow-ups.ts';
+import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
+import type { WarningCode } from '../../model/warning/warning.ts';
 import { latest, OVERDUE_HOURS } from '../backup/due.ts';
 import { intervalMs, isFilling, testedVms } from '../backup/follow-up-due.ts';
 import { goodIn, scheduledOf } from '../backup/record.ts';

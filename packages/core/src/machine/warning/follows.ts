@@ -1,11 +1,11 @@
 /** What a follow needs a person for. */
 import { firstFew } from '../../base/first-few.ts';
-import { shortCommit } from '../../model/branch.ts';
 import { roughDuration } from '../../model/duration.ts';
-import { type Follow, isChanging, type Lag, lastFailure, notedCommits } from '../../model/follow.ts';
+import { shortCommit } from '../../model/follow/branch.ts';
+import { type Follow, isChanging, type Lag, lastFailure, notedCommits } from '../../model/follow/follow.ts';
 import { levelOf } from '../../model/note.ts';
-import { DAY_MS } from '../../model/user.ts';
-import type { WarningCode } from '../../model/warning.ts';
+import { DAY_MS } from '../../model/user/user.ts';
+import type { WarningCode } from '../../model/warning/warning.ts';
 import { referenceText } from '../collection/members.ts';
 import { lagsOf } from '../follow/behind.ts';
 import { outcomeText } from '../follow/endings.ts';

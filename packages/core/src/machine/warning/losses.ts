@@ -1,7 +1,7 @@
 /** Brief events with lasting harm. Their warnings are sent at once, and outlast their causes. */
 import { firstFew } from '../../base/first-few.ts';
 import { utcText } from '../../base/utc-text.ts';
-import type { Warning, WarningCode } from '../../model/warning.ts';
+import type { Warning, WarningCode } from '../../model/warning/warning.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** A warning without its key and its severity. */

@@ -1,7 +1,7 @@
 /** Pools that are running out of space. */
-import type { Host } from '../../model/host.ts';
+import type { Host } from '../../model/host/host.ts';
 import { roughSizeMib } from '../../model/quantity.ts';
-import type { WarningCode } from '../../model/warning.ts';
+import type { WarningCode } from '../../model/warning/warning.ts';
 import type { ClusterState } from '../state/state.ts';
 import { unusedText } from '../volume/unused-text.ts';
 

@@ -2,7 +2,7 @@
  * The first content of mirrors, and their data as snapshots read it. An attempt is a few writes with negative numbers. So
  * the engines mirror it like the writes of a guest, and any fault may leave a part of it.
  */
-import type { MirrorEngine } from '@n3x/core/model/mirror';
+import type { MirrorEngine } from '@n3x/core/model/mirror/mirror';
 import type { MirrorAction, MirrorSource, ObservedMirror, OpenMirror } from '@n3x/core/ports/mirrors';
 import { TORN } from '../pool-disk.ts';
 import type { EngineModel } from './engine.ts';

@@ -5,7 +5,7 @@
  * `tests/hosts/machine/mirrors/drbd-rules.test.ts` asks the real DRBD for these rules.
  */
 import type { Random } from '@n3x/core/base/random';
-import { drbdImageMib } from '@n3x/core/model/mirror';
+import { drbdImageMib } from '@n3x/core/model/mirror/mirror';
 import type { DrbdSetup, MirrorAction, MirrorRef, ObservedDrbd, ObservedMirror } from '@n3x/core/ports/mirrors';
 import { type Difference, Differences } from './differences.ts';
 import { type EngineModel, type Surroundings, WORK_MS } from './engine.ts';

@@ -2,7 +2,7 @@
 import { parseInterfaces } from '@n3x/cli/sdk/requests/network';
 import { vmNameIn } from '@n3x/cli/sdk/requests/project-name';
 import type { VmView } from '@n3x/core/api/schemas';
-import { isMachineVolume } from '@n3x/core/model/boot-limits';
+import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import { call, LOCAL } from '../../api/client.ts';
 import { hostField, NAME, optionsOf, QUIESCE } from '../common-fields.ts';
 import { checked, type Field, type Form, lineOf, type Option, step } from '../form.ts';

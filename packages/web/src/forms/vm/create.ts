@@ -5,7 +5,7 @@ import { enlargeDisk, withMachine } from '@n3x/cli/sdk/requests/boot';
 import { nameOfFile } from '@n3x/cli/sdk/requests/image-source';
 import { namingFlags, vmRequest } from '@n3x/cli/sdk/requests/vm-request';
 import { filesText } from '@n3x/cli/sdk/texts/guest-text';
-import { localImageName } from '@n3x/core/model/image-names';
+import { localImageName } from '@n3x/core/model/image/image-names';
 import { call, LOCAL } from '../../api/client.ts';
 import { seesCluster } from '../../live/caller.ts';
 import { checkPassword, NAME, passwordFields, projectChoice } from '../common-fields.ts';

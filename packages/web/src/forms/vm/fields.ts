@@ -3,7 +3,7 @@ import type { VmFlag } from '@n3x/cli/sdk/requests/flag-kinds';
 import { presentTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
 import { VM_FLAG_GROUPS, VM_FLAGS } from '@n3x/cli/sdk/requests/vm-flags';
 import { USER_NETWORK } from '@n3x/cli/sdk/texts/attachment-text';
-import type { VmSpec } from '@n3x/core/model/vm';
+import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { call, LOCAL } from '../../api/client.ts';
 import { seesCluster } from '../../live/caller.ts';
 import { MORE, optionsOf } from '../common-fields.ts';

@@ -9,7 +9,7 @@ import { checkedSpec } from '@n3x/cli/sdk/requests/vm-request';
 import { cardAddresses, cardPlace, portText } from '@n3x/cli/sdk/texts/attachment-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { same } from '@n3x/core/machine/state/difference';
-import type { VmSpec } from '@n3x/core/model/vm';
+import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { call } from '../../api/client.ts';
 import { type Field, type Findings, type Flags, lineOf, NO_FILES, type Step, step } from '../form.ts';
 import { labelOf } from './labels.ts';

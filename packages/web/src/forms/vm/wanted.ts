@@ -1,7 +1,7 @@
 /** A VM with its pending changes. The tab Hardware shows that one, because its forms change it. */
 import type { VmView } from '@n3x/core/api/schemas';
-import { pairInterfaces } from '@n3x/core/model/interface-pairs';
-import type { Forward, VmSpec } from '@n3x/core/model/vm';
+import { pairInterfaces } from '@n3x/core/model/network/interface-pairs';
+import type { Forward, VmSpec } from '@n3x/core/model/vm/vm';
 
 const cardsOf = ({ source }: VmSpec) => (source.kind === 'inline' ? source.interfaces : (source.networks ?? []));
 

@@ -2,7 +2,7 @@
 
 import { deviceUseText } from '@n3x/cli/sdk/texts/device-use';
 import type { DeviceView, HardwareView } from '@n3x/core/api/device-routes';
-import { mappingText } from '@n3x/core/model/device-uses';
+import { mappingText } from '@n3x/core/model/device/device-uses';
 import { h } from 'preact';
 import { call, LOCAL } from '../../api/client.ts';
 import { useParameter } from '../../live/address.ts';

@@ -11,7 +11,7 @@ import {
   signersText,
 } from '@n3x/cli/sdk/texts/follow-changes';
 import type { FollowDetail, FollowView } from '@n3x/core/api/follow-routes';
-import type { NamedCommit, Outcome } from '@n3x/core/model/follow';
+import type { NamedCommit, Outcome } from '@n3x/core/model/follow/follow';
 import { h } from 'preact';
 import { call, LOCAL } from '../../api/client.ts';
 import { type Trigger, useRead } from '../../live/reading.ts';

@@ -1,6 +1,6 @@
 /** The machines that run the installer, below the list of hosts. */
 import { installText, type NewMachine, newMachines } from '@n3x/cli/sdk/texts/install-text';
-import { disksText } from '@n3x/core/model/hardware-text';
+import { disksText } from '@n3x/core/model/host/hardware-text';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { useRead } from '../../live/reading.ts';
 import { card, code, type View } from '../../parts/elements.ts';

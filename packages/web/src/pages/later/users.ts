@@ -2,7 +2,7 @@
 
 import { formatSpan, formatTime } from '@n3x/cli/sdk/texts/age';
 import type { KeyView } from '@n3x/core/api/user-schemas';
-import type { User } from '@n3x/core/model/user';
+import type { User } from '@n3x/core/model/user/user';
 import { h } from 'preact';
 import { call, LOCAL } from '../../api/client.ts';
 import { caller } from '../../live/caller.ts';

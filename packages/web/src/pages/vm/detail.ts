@@ -6,11 +6,16 @@ import { cpuText, moveFields, moveText } from '@n3x/cli/sdk/texts/move-text';
 import { standbyText } from '@n3x/cli/sdk/texts/standby-text';
 import type { GuestReport } from '@n3x/core/api/guest-routes';
 import type { VmView } from '@n3x/core/api/schemas';
-import { isMachineVolume } from '@n3x/core/model/boot-limits';
-import { killedText } from '@n3x/core/model/killed-text';
 import { roughSizeMib } from '@n3x/core/model/quantity';
-import { hasScreen } from '@n3x/core/model/screen';
-import { AFTER_TIMEOUT_SECONDS, predecessorNames, skippedText, WAITS_FOR_VM } from '@n3x/core/model/start-order';
+import {
+  AFTER_TIMEOUT_SECONDS,
+  predecessorNames,
+  skippedText,
+  WAITS_FOR_VM,
+} from '@n3x/core/model/start-order/start-order';
+import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
+import { killedText } from '@n3x/core/model/vm/killed-text';
+import { hasScreen } from '@n3x/core/model/vm/screen';
 import { h } from 'preact';
 import { LOCAL, send } from '../../api/client.ts';
 import { go, useParameter } from '../../live/address.ts';

@@ -1,8 +1,8 @@
 /** What a VM's guest is made from. */
 import { FIRMWARE_NAMES, hardwareFields, isImported, machineFields } from '@n3x/cli/sdk/texts/machine-text';
 import type { VmView } from '@n3x/core/api/schemas';
-import { isMachineVolume } from '@n3x/core/model/boot-limits';
 import { roughSizeMib } from '@n3x/core/model/quantity';
+import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import { box, code, dim, type View } from '../../parts/elements.ts';
 import { objectLink } from '../../parts/objects.ts';
 

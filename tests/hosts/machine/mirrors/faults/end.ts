@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { type Exec, exec as run } from '@n3x/agent/base/exec';
 import { DRBD_DIRECTORY } from '@n3x/agent/drivers/storage/mirrors/drbd-engine';
 import { MirrorDriver } from '@n3x/agent/drivers/storage/mirrors/mirror-driver';
-import { FIRST_MINOR } from '@n3x/core/model/mirror';
+import { FIRST_MINOR } from '@n3x/core/model/mirror/mirror';
 import type { DrbdSetup, MirrorAction, ObservedMirror } from '@n3x/core/ports/mirrors';
 import { MirrorHost } from '../mirror-host.ts';
 import { mirrorSample, POOL } from '../mirror-log.ts';

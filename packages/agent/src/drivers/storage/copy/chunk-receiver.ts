@@ -3,7 +3,7 @@
  * by an interrupted attempt. So a successful copy is identical, byte by byte.
  */
 import { setImmediate } from 'node:timers/promises';
-import type { HostVolume } from '@n3x/core/model/volume';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { DriverFailure } from '../../../base/failure.ts';
 import { bytesToFill } from '../pools/pool-driver.ts';
 import {

@@ -13,7 +13,7 @@
  * There is one message for each chunk, from the first to the last. Digests are SHA-256.
  */
 import { createHash, type Hash } from 'node:crypto';
-import { fileSystemSchema, volumeSizeSchema, volumeUidSchema } from '@n3x/core/model/volume';
+import { fileSystemSchema, volumeSizeSchema, volumeUidSchema } from '@n3x/core/model/volume/volume';
 import { FRAME_HEADER_BYTES } from '@n3x/core/wire/frame';
 import { WireError } from '@n3x/core/wire/wire-error';
 import { z } from 'zod';

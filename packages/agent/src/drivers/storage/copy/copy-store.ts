@@ -9,7 +9,7 @@
  */
 
 import { join } from 'node:path';
-import { fileSystemSchema, volumeSizeSchema, volumeUidSchema } from '@n3x/core/model/volume';
+import { fileSystemSchema, volumeSizeSchema, volumeUidSchema } from '@n3x/core/model/volume/volume';
 import type { ObservedCopy } from '@n3x/core/ports/volumes';
 import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts';

@@ -9,8 +9,8 @@
  * The source may send the refusal of copy-frames.ts at any time. Both sides send `busy` while they work on their disks.
  */
 import { createCipheriv } from 'node:crypto';
-import { imageIdSchema } from '@n3x/core/model/image';
-import { snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume';
+import { imageIdSchema } from '@n3x/core/model/image/image';
+import { snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume/volume';
 import { FRAME_HEADER_BYTES } from '@n3x/core/wire/frame';
 import { WireError } from '@n3x/core/wire/wire-error';
 import { z } from 'zod';

@@ -1,6 +1,6 @@
 /** Puts declared volumes where their guest's configuration expects them: a link for an image, a mount for a share. */
 import { basename, dirname } from 'node:path';
-import type { AttachedVolume } from '@n3x/core/model/volume';
+import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { lstat, mkdir, openTree, readlink, rm, rmdir, stat, unlink } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';

@@ -1,6 +1,6 @@
 /** Checks and measures the images and shares that are to become volumes. Their guest may be running. */
-import type { DataPlace } from '@n3x/core/model/data-place';
-import { dataPlaceText } from '@n3x/core/model/data-place-text';
+import type { DataPlace } from '@n3x/core/model/volume/data-place';
+import { dataPlaceText } from '@n3x/core/model/volume/data-place-text';
 import { lstat } from '../../../base/disk.ts';
 import { exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';

@@ -2,8 +2,8 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { vmSpecSchema } from '@n3x/core/model/vm';
-import type { AttachedVolume } from '@n3x/core/model/volume';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
+import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { Test } from 'tap';
 import { exec, toolEnvironment } from '../../../base/exec.ts';

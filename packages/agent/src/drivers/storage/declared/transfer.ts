@@ -1,7 +1,7 @@
 /** Makes a volume from an image or a share in a VM's directory, and the reverse. The source stays valid in both. */
 import { dirname, join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
-import { placeTypeOf } from '@n3x/core/model/vm-data';
+import { placeTypeOf } from '@n3x/core/model/volume/vm-data';
 import type { VolumeAction } from '@n3x/core/ports/volumes';
 import { syncDirectory } from '../../../base/atomic-file.ts';
 import { CLOSED_MODE, closeToOthers } from '../../../base/close-file.ts';

@@ -1,6 +1,6 @@
 /** Reads the data of a raw image, to digest or copy it. Holes cost no time. */
 import { createHash, subtle } from 'node:crypto';
-import type { ImageContent } from '@n3x/core/model/image';
+import type { ImageContent } from '@n3x/core/model/image/image';
 import { ImageFile, pagedBuffer } from '../copy/image-file.ts';
 import { common, cut, endOf, span, union } from '../copy/ranges.ts';
 import type { ByteRange } from '../pools/pool-driver.ts';

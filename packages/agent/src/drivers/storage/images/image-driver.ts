@@ -1,7 +1,7 @@
 /** The image driver of a host. It performs the loop's actions on images and reports what it finds. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { imageFor } from '@n3x/core/host/images/reconcile';
-import type { ImageProgress } from '@n3x/core/model/image';
+import type { ImageProgress } from '@n3x/core/model/image/image';
 import type { DriverOutcome } from '@n3x/core/ports/driver';
 import type { ImageAction, ImageInput, ImagePort } from '@n3x/core/ports/images';
 import type { JournalPort } from '@n3x/core/ports/journal';

@@ -12,9 +12,9 @@
 
 import { randomBytes } from 'node:crypto';
 import { basename, dirname, join } from 'node:path';
-import { isLostIndex } from '@n3x/core/model/cluster';
-import { type ImageContent, imageContentSchema, imageIdSchema, imageIndex } from '@n3x/core/model/image';
-import type { HostVolume } from '@n3x/core/model/volume';
+import { isLostIndex } from '@n3x/core/model/cluster/cluster';
+import { type ImageContent, imageContentSchema, imageIdSchema, imageIndex } from '@n3x/core/model/image/image';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import type { ObservedImage } from '@n3x/core/ports/images';
 import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts';
 import { chmod, chown, mkdir, rm } from '../../../base/disk.ts';

@@ -1,9 +1,9 @@
 /** Fills the directory of an image: from its source, from a snapshot, or from another host. Most daemons never load this. */
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import type { ImageContent, ImageProgress } from '@n3x/core/model/image';
-import { catalogueEntry } from '@n3x/core/model/image-catalogue';
-import { storedMib } from '@n3x/core/model/image-names';
+import type { ImageContent, ImageProgress } from '@n3x/core/model/image/image';
+import { catalogueEntry } from '@n3x/core/model/image/image-catalogue';
+import { storedMib } from '@n3x/core/model/image/image-names';
 import type { ImageAction } from '@n3x/core/ports/images';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { mkdir, rename, rm, statfs } from '../../../base/disk.ts';

@@ -12,7 +12,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { basename, join } from 'node:path';
-import { drbdImageMib } from '@n3x/core/model/mirror';
+import { drbdImageMib } from '@n3x/core/model/mirror/mirror';
 import type { DrbdSetup, MirrorRef } from '@n3x/core/ports/mirrors';
 import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts';

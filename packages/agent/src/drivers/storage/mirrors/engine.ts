@@ -1,6 +1,6 @@
 /** What the engines of mirrors have in common: a directory per mirror in the pool, a stamp in it, and their tools. */
 import { basename, join } from 'node:path';
-import { mirrorNameSchema } from '@n3x/core/model/mirror';
+import { mirrorNameSchema } from '@n3x/core/model/mirror/mirror';
 import type { MirrorAction, ObservedMirror } from '@n3x/core/ports/mirrors';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';

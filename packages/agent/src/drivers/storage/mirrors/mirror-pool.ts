@@ -1,5 +1,5 @@
 /** A mirrored pool as the other drivers see it: it has a size, and takes only snapshots from them. */
-import type { PoolAbilities } from '@n3x/core/model/pool';
+import type { PoolAbilities } from '@n3x/core/model/volume/pool';
 import type { Exec } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import type { PoolKeys } from '../../../config/pool-keys.ts';

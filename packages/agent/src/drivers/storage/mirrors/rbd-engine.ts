@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path';
-import { cephClientSchema } from '@n3x/core/model/mirror';
+import { cephClientSchema } from '@n3x/core/model/mirror/mirror';
 import type { MirrorAction, MirrorRef } from '@n3x/core/ports/mirrors';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';

@@ -3,7 +3,7 @@
  * docs/internals/decisions/pool-moves.md describes the steps.
  */
 import { describeError } from '@n3x/core/base/errors';
-import type { HostVolume } from '@n3x/core/model/volume';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import type { VolumeAction } from '@n3x/core/ports/volumes';
 import { DriverFailure } from '../../../base/failure.ts';
 import { isFull } from '../../../base/files.ts';

@@ -1,5 +1,5 @@
 /** The state of the disks below a directory, where its file system knows them. */
-import type { PoolHealth } from '@n3x/core/model/pool';
+import type { PoolHealth } from '@n3x/core/model/volume/pool';
 import type { Exec } from '../../../base/exec.ts';
 import { mountOf } from '../../../base/mounts.ts';
 import { btrfsDegradation } from './btrfs-health.ts';

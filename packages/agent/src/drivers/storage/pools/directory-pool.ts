@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
 import { join } from 'node:path';
-import type { PoolAbilities, PoolHealth } from '@n3x/core/model/pool';
+import type { PoolAbilities, PoolHealth } from '@n3x/core/model/volume/pool';
 import { syncDirectory } from '../../../base/atomic-file.ts';
 import { CLOSED_MODE } from '../../../base/close-file.ts';
 import { copyFile, open, readFile, rm, stat, statfs, writeFile } from '../../../base/disk.ts';

@@ -1,6 +1,6 @@
 /** Creates the file system of a new image with the host's tools, like a runner of microvm.nix. */
 
-import { type FileSystem, fileSystemLabel } from '@n3x/core/model/volume';
+import { type FileSystem, fileSystemLabel } from '@n3x/core/model/volume/volume';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import type { Owner } from '../../../base/owner.ts';

@@ -6,7 +6,7 @@
  * Every method can be repeated after a crash, and its effect is durable when it resolves. It rejects with a
  * `DriverFailure`, with the reason `DiskFull` when the pool has no room.
  */
-import type { PoolAbilities, PoolHealth } from '@n3x/core/model/pool';
+import type { PoolAbilities, PoolHealth } from '@n3x/core/model/volume/pool';
 import type { DriverFailure } from '../../../base/failure.ts';
 
 /** Name of the image in its directory. */

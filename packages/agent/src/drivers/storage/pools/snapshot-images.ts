@@ -1,5 +1,5 @@
 /** The images of a host's snapshots, for those who read them or receive them. */
-import type { HostVolume } from '@n3x/core/model/volume';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { ByteRange, PoolDriver } from './pool-driver.ts';
 

@@ -1,7 +1,7 @@
 /** The image of a snapshot while the QEMU of a running guest writes it. */
 
 import { join } from 'node:path';
-import type { HostVolume } from '@n3x/core/model/volume';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { type FileHandle, link, open, rm } from '../../../base/disk.ts';
 import { userOf } from '../../../base/owner.ts';
 import type { DiskMirror } from '../../guests/disk-mirrors.ts';

@@ -1,6 +1,6 @@
 /** A mirrored volume as the source of a snapshot, which is a file in the directory of its pool. */
 import { join } from 'node:path';
-import type { HostVolume } from '@n3x/core/model/volume';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import type { OpenMirror } from '@n3x/core/ports/mirrors';
 import { DriverFailure } from '../../../base/failure.ts';
 import { type HeldDevice, STEP_BYTES } from '../mirrors/held-device.ts';

@@ -1,7 +1,7 @@
 /** `snapshot.json`: what a snapshot consists of, and how far it is. Each pool with a part of the snapshot has a copy. */
 import { join } from 'node:path';
-import { momentSchema } from '@n3x/core/model/snapshot';
-import { snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume';
+import { momentSchema } from '@n3x/core/model/snapshot/snapshot';
+import { snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume/volume';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
 import { readJsonFile } from '../../../base/files.ts';

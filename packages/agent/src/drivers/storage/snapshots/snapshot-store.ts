@@ -18,8 +18,8 @@
 import { randomBytes } from 'node:crypto';
 import { basename, dirname, join } from 'node:path';
 import { isForgottenSnapshot } from '@n3x/core/host/marks';
-import type { Moment } from '@n3x/core/model/snapshot';
-import { type HostVolume, snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume';
+import type { Moment } from '@n3x/core/model/snapshot/snapshot';
+import { type HostVolume, snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume/volume';
 import type { ObservedSnapshot, PartRef } from '@n3x/core/ports/snapshots';
 import { syncDirectory } from '../../../base/atomic-file.ts';
 import { mkdir, rm } from '../../../base/disk.ts';

@@ -1,8 +1,8 @@
 /** Takes one snapshot of some volumes, at one moment of their guest. */
 
 import { assert } from '@n3x/core/base/assert';
-import { TPM_VOLUME } from '@n3x/core/model/boot-limits';
-import type { Moment } from '@n3x/core/model/snapshot';
+import type { Moment } from '@n3x/core/model/snapshot/snapshot';
+import { TPM_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import type { SnapshotAction } from '@n3x/core/ports/snapshots';
 import { open } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';

@@ -1,6 +1,6 @@
 /** Which volumes of a snapshot become views. docs/internals/decisions/changed-blocks.md has the figures. */
-import { isMachineVolume } from '@n3x/core/model/boot-limits';
-import type { HostVolume } from '@n3x/core/model/volume';
+import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { hasViews, showsViews } from '../../guests/disk-views.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import type { RunningGuest } from '../../guests/running-guests.ts';

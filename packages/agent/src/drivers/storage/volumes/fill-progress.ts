@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { parseJson } from '@n3x/core/base/json';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
-import { madeAt } from '@n3x/core/model/volume';
+import { madeAt } from '@n3x/core/model/volume/volume';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
 import { readTrusted } from '../../../base/guarded-files.ts';

@@ -1,5 +1,5 @@
 /** Finds the pools whose guests are about to run out of room. */
-import { lowSpace } from '@n3x/core/model/pool';
+import { lowSpace } from '@n3x/core/model/volume/pool';
 import type { FoundVolumes } from '@n3x/core/ports/volumes';
 import type { VolumeStore } from './volume-store.ts';
 

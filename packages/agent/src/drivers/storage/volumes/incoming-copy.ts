@@ -1,7 +1,7 @@
 /** The copies of volumes that the receiver of a live migration fills. */
 
-import { isMachineVolume } from '@n3x/core/model/boot-limits';
-import type { HostVolume } from '@n3x/core/model/volume';
+import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { DriverFailure } from '../../../base/failure.ts';
 import { needRoom } from '../copy/copy-link.ts';
 import { writeReceipt } from '../copy/copy-receipt.ts';

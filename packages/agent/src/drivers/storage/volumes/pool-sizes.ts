@@ -1,8 +1,8 @@
 /** Measures a host's pools. */
 
 import { describeError } from '@n3x/core/base/errors';
-import type { PoolFacts } from '@n3x/core/model/pool';
-import { DEFAULT_POOL } from '@n3x/core/model/volume';
+import type { PoolFacts } from '@n3x/core/model/volume/pool';
+import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { mkdir } from '../../../base/disk.ts';
 import { exec } from '../../../base/exec.ts';

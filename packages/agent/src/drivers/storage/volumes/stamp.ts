@@ -1,7 +1,7 @@
 /** `stamp.json`, next to the image of a volume: which volume it is, and its last writer. */
 
 import { join } from 'node:path';
-import { fileSystemSchema, volumeUidSchema } from '@n3x/core/model/volume';
+import { fileSystemSchema, volumeUidSchema } from '@n3x/core/model/volume/volume';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
 import { readTrusted } from '../../../base/guarded-files.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Duplex, duplexPair } from 'node:stream';
 import type { ServedVolume } from '@n3x/core/host/volumes/serving';
-import type { HostVolume } from '@n3x/core/model/volume';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { FrameDecoder } from '@n3x/core/wire/frame';
 import { exec } from '../../../base/exec.ts';
 import { Pace } from '../../../base/pace.ts';

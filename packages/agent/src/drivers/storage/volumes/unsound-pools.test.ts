@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { PoolHealth } from '@n3x/core/model/pool';
+import type { PoolHealth } from '@n3x/core/model/volume/pool';
 import t from 'tap';
 import type { PoolDriver } from '../pools/pool-driver.ts';
 import { UnsoundPools } from './unsound-pools.ts';

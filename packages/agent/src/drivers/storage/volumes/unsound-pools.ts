@@ -1,6 +1,6 @@
 /** Finds the pools that work, and still need a person. */
 import { describeError } from '@n3x/core/base/errors';
-import { POOL_TEXT_MAX, type PoolHealth } from '@n3x/core/model/pool';
+import { POOL_TEXT_MAX, type PoolHealth } from '@n3x/core/model/volume/pool';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { FoundVolumes } from '@n3x/core/ports/volumes';
 import type { PoolDriver } from '../pools/pool-driver.ts';

@@ -1,5 +1,5 @@
 /** Copies a volume from a source to this host's disk, by ranges or, from an older n3xd, by chunks. */
-import type { HostVolume } from '@n3x/core/model/volume';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { DriverFailure } from '../../../base/failure.ts';
 import { receiveChunks } from '../copy/chunk-receiver.ts';
 import { CHUNK_BYTES } from '../copy/copy-frames.ts';

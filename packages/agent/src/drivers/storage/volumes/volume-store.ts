@@ -18,7 +18,7 @@
 
 import { basename, join } from 'node:path';
 import { isForgottenVolume } from '@n3x/core/host/marks';
-import type { AttachedVolume, HostVolume } from '@n3x/core/model/volume';
+import type { AttachedVolume, HostVolume } from '@n3x/core/model/volume/volume';
 import type { Mark } from '@n3x/core/ports/mark';
 import type { FoundVolumes, ObservedVolume } from '@n3x/core/ports/volumes';
 import { syncDirectory } from '../../../base/atomic-file.ts';

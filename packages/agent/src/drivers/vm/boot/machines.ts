@@ -1,9 +1,9 @@
 /** Makes the runners of image-based VMs, and what those find in their state directory at a start. */
 import { inlineOf } from '@n3x/core/guest/flake-writer';
-import type { Boot } from '@n3x/core/model/boot';
-import type { Built } from '@n3x/core/model/built';
-import { hardwareOf } from '@n3x/core/model/hardware-revision';
-import { commonMachine, pinnedMachine, type QemuFacts, qemuProblem } from '@n3x/core/model/qemu';
+import { commonMachine, pinnedMachine, type QemuFacts, qemuProblem } from '@n3x/core/model/host/qemu';
+import type { Boot } from '@n3x/core/model/vm/boot';
+import type { Built } from '@n3x/core/model/vm/built';
+import { hardwareOf } from '@n3x/core/model/vm/hardware-revision';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { SEED_DIRECTORY } from '@n3x/core/runner/qemu-arguments';
 import { PROGRAMS_FILE, programsText, writeRunner } from '@n3x/core/runner/runner-writer';

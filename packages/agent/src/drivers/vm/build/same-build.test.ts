@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { duplexPair } from 'node:stream';
 import { fileURLToPath } from 'node:url';
-import type { Built } from '@n3x/core/model/built';
+import type { Built } from '@n3x/core/model/vm/built';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import t from 'tap';
 import { exec } from '../../../base/exec.ts';

@@ -1,6 +1,6 @@
 import { mkdir, readFile, readlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Built } from '@n3x/core/model/built';
+import type { Built } from '@n3x/core/model/vm/built';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import t from 'tap';
 import { exec } from '../../../base/exec.ts';

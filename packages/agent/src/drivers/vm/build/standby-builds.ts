@@ -5,8 +5,8 @@
 
 import { join } from 'node:path';
 import { parseJson } from '@n3x/core/base/json';
-import { builtSchema } from '@n3x/core/model/built';
-import { evaluatedSchema } from '@n3x/core/model/revision';
+import { builtSchema } from '@n3x/core/model/vm/built';
+import { evaluatedSchema } from '@n3x/core/model/vm/revision';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { SYSTEM_LINK, TEMPLATE_LINK, type Template } from '@n3x/core/guest/fill-template';
 import type { WrittenFlake } from '@n3x/core/guest/flake-writer';
 import { readsOwnValues } from '@n3x/core/guest/template';
-import type { Built } from '@n3x/core/model/built';
+import type { Built } from '@n3x/core/model/vm/built';
 import { opendir, readdir, readFile, readlink, stat } from '../../../base/disk.ts';
 import { exists } from '../../../base/files.ts';
 import { Slots } from '../../../base/slots.ts';

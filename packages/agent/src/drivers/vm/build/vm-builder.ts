@@ -3,10 +3,11 @@
  * since. They take the runner from their store, else from another host, else from a binary cache. Only then do they
  * build it from the same sources. A runner that only an agent vouches for is always built.
  */
-import type { Built, Pin } from '@n3x/core/model/built';
+
 import { isLocalFlake } from '@n3x/core/model/names';
-import type { Evaluated } from '@n3x/core/model/revision';
-import { pinFor } from '@n3x/core/model/vm-pins';
+import type { Built, Pin } from '@n3x/core/model/vm/built';
+import type { Evaluated } from '@n3x/core/model/vm/revision';
+import { pinFor } from '@n3x/core/model/vm/vm-pins';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { DriverFailure } from '../../../base/failure.ts';

@@ -2,7 +2,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { writeFlake } from '@n3x/core/guest/flake-writer';
 import { microvmOptionsSchema } from '@n3x/core/guest/test-microvm-options';
-import { type Allocation, hypervisorSchema, type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
+import { type Allocation, hypervisorSchema, type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { exec } from '../../../base/exec.ts';
 import { scratch } from '../../../base/test-scratch.ts';

@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { writeFlake } from '@n3x/core/guest/flake-writer';
-import { type Allocation, vmSpecSchema } from '@n3x/core/model/vm';
+import { type Allocation, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t, { type Test } from 'tap';
 import { exec } from '../../../base/exec.ts';
 import { scratch } from '../../../base/test-scratch.ts';

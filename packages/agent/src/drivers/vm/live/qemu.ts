@@ -1,8 +1,8 @@
 /** What both sides of a live migration ask of QEMU (qemu-qmp-ref(7)). */
 
-import { TPM_VOLUME } from '@n3x/core/model/boot-limits';
-import { isCrash } from '@n3x/core/model/run-state';
-import type { AttachedVolume } from '@n3x/core/model/volume';
+import { TPM_VOLUME } from '@n3x/core/model/vm/boot-limits';
+import { isCrash } from '@n3x/core/model/vm/run-state';
+import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import { MOVE_SOCKET } from '@n3x/core/runner/start-arguments';
 import { z } from 'zod';
 import { readProcess } from '../../../base/process-identity.ts';

@@ -2,7 +2,7 @@
 
 import type { Duplex } from 'node:stream';
 import { describeError } from '@n3x/core/base/errors';
-import type { AttachedVolume } from '@n3x/core/model/volume';
+import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import { open } from '../../../base/disk.ts';
 import { connectOwned } from '../../../base/owned-socket.ts';
 import { pause } from '../../../base/waiting.ts';

@@ -2,7 +2,7 @@
 
 import type { Duplex } from 'node:stream';
 import { describeError } from '@n3x/core/base/errors';
-import { EMULATED, START_ARGUMENTS } from '@n3x/core/model/live';
+import { EMULATED, START_ARGUMENTS } from '@n3x/core/model/move/live';
 import type { DriverAction, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { type Incoming, isUnderWay, type LiveAction, type Transfer } from '@n3x/core/ports/live';

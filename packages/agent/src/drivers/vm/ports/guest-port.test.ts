@@ -4,7 +4,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
-import { type Allocation, type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
+import { type Allocation, type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { type GuestPortContext, openGuestPort } from './guest-port.ts';
 

@@ -8,7 +8,7 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { Duplex } from 'node:stream';
 import { describeError, N3xError } from '@n3x/core/base/errors';
-import { forwardsItself } from '@n3x/core/model/vm';
+import { forwardsItself } from '@n3x/core/model/vm/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { execPiped } from '../../../base/exec.ts';
 import { exists } from '../../../base/files.ts';

@@ -1,7 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { vmSpecSchema } from '@n3x/core/model/vm';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import t from 'tap';
 import { failedOutcome } from '../../../base/failure.ts';

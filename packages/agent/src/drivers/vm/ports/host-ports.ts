@@ -1,7 +1,7 @@
 /** Checks before a start whether the VM's host ports are free. QEMU simply exits when it cannot get one. */
 
 import { AUTO_PORTS } from '@n3x/core/machine/vm/allocation';
-import { forwardsItself } from '@n3x/core/model/vm';
+import { forwardsItself } from '@n3x/core/model/vm/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { PortsInUse } from '../../../base/failure.ts';
 import type { RunnerForward } from '../../microvm/runner.ts';

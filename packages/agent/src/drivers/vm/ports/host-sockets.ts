@@ -1,6 +1,6 @@
 /** Which process of this host has which socket, as the kernel shows it. */
 
-import type { Forward } from '@n3x/core/model/vm';
+import type { Forward } from '@n3x/core/model/vm/vm';
 import { readdir, readFile, readlink } from '../../../base/disk.ts';
 import { hasCode } from '../../../base/files.ts';
 

@@ -1,6 +1,12 @@
 /** Follows what a guest shows without being asked: on its console, and by a reboot within its process. */
-import { crashIn, showsEmergency, showsPowerOff, type UnitsReport, unitsReportIn } from '@n3x/core/model/console-signs';
-import { POWERED_OFF } from '@n3x/core/model/run-state';
+import {
+  crashIn,
+  showsEmergency,
+  showsPowerOff,
+  type UnitsReport,
+  unitsReportIn,
+} from '@n3x/core/model/vm/console-signs';
+import { POWERED_OFF } from '@n3x/core/model/vm/run-state';
 import { fileSize } from '../../../base/log-file.ts';
 import { bootStartMs } from './guest-boot.ts';
 

@@ -1,7 +1,7 @@
 /** Probes the guest of one process until it is ready, and afterwards checks its health. */
 
 import { agentCountsAfterMs } from '@n3x/core/host/vm/agent-readiness';
-import { healthOf, healthProbe } from '@n3x/core/model/care';
+import { healthOf, healthProbe } from '@n3x/core/model/vm/care';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { bootMs } from '../../../base/boot-clock.ts';
 import { pause } from '../../../base/waiting.ts';

@@ -1,5 +1,5 @@
 import { createServer, type Socket } from 'node:net';
-import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm';
+import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { bootMs } from '../../../base/boot-clock.ts';
 import { exec } from '../../../base/exec.ts';

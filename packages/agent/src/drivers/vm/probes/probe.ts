@@ -3,8 +3,8 @@
 import { connect } from 'node:net';
 import { createContext, Script } from 'node:vm';
 import { same } from '@n3x/core/machine/state/difference';
-import { DEFAULT_READINESS, type Probe } from '@n3x/core/model/health';
-import { forwardsItself } from '@n3x/core/model/vm';
+import { DEFAULT_READINESS, type Probe } from '@n3x/core/model/vm/health';
+import { forwardsItself } from '@n3x/core/model/vm/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { RunResult } from '../../../base/exec.ts';
 import { commandPath } from '../../../base/exec.ts';

@@ -3,7 +3,7 @@
  * only tries again when it is told to. A full disk can also end swtpm, and QEMU runs on without it.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { standstillOf } from '@n3x/core/model/run-state';
+import { standstillOf } from '@n3x/core/model/vm/run-state';
 import { bootMs } from '../../../base/boot-clock.ts';
 import { exists } from '../../../base/files.ts';
 import { noteFile } from '../../guests/running-guests.ts';

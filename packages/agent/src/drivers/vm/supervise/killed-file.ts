@@ -1,7 +1,7 @@
 /** `killed.json`, in a VM's state directory: its last stop had to kill it. Earlier versions of n3xd ignore the file. */
 
 import { parseJson } from '@n3x/core/base/json';
-import { type Killed, killedSchema } from '@n3x/core/model/killed';
+import { type Killed, killedSchema } from '@n3x/core/model/vm/killed';
 import { isFull } from '../../../base/files.ts';
 import { discard, unlessRefused } from '../../../base/guarded-files.ts';
 import type { Layout } from '../../microvm/layout.ts';

@@ -1,4 +1,4 @@
-import { crashIn } from '@n3x/core/model/console-signs';
+import { crashIn } from '@n3x/core/model/vm/console-signs';
 import { isFull } from '../../../base/files.ts';
 import { discard, unlessRefused } from '../../../base/guarded-files.ts';
 import { ticksMs } from '../../../base/process-identity.ts';

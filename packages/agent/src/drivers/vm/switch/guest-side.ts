@@ -1,7 +1,7 @@
 /** The calls of `guest-switch.sh` in a guest. Root in the guest writes the answers, so they are cut and checked. */
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { UNITS_FUNCTIONS } from '@n3x/core/guest/boot-problems';
-import { FAILED_UNITS_MAX, UNIT_NAME } from '@n3x/core/model/console-signs';
+import { FAILED_UNITS_MAX, UNIT_NAME } from '@n3x/core/model/vm/console-signs';
 import type { ObservedSwitch, SwitchTimes } from '@n3x/core/ports/switch';
 import { scriptText } from '../../../base/inline-script.ts';
 import { pause } from '../../../base/waiting.ts';

@@ -10,8 +10,8 @@ import {
   targetWarnings,
   unrecordedProblem,
 } from '@n3x/core/machine/warning/warnings';
-import type { CopyKind } from '@n3x/core/model/copies';
-import { vmVolumes } from '@n3x/core/model/vm';
+import { vmVolumes } from '@n3x/core/model/vm/vm';
+import type { CopyKind } from '@n3x/core/model/volume/copies';
 import { whyCannotSend } from '../../../drivers/notify/readiness.ts';
 import { bad, ok, warn } from '../survey/check-result.ts';
 import type { Check } from '../survey/survey.ts';

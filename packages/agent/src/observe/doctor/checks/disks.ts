@@ -3,8 +3,6 @@
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { poolSpaceProblems } from '@n3x/core/machine/warning/pool-space';
-import type { PoolFacts } from '@n3x/core/model/pool';
-import { sizeText } from '@n3x/core/model/quantity';
 import {
   COLLECT_GARBAGE,
   type FileSystemSpace,
@@ -12,7 +10,9 @@ import {
   type Shortage,
   shortageRemedy,
   shortagesOf,
-} from '@n3x/core/model/space';
+} from '@n3x/core/model/host/space';
+import { sizeText } from '@n3x/core/model/quantity';
+import type { PoolFacts } from '@n3x/core/model/volume/pool';
 import { constants, statfs } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, hasCode } from '../../../base/files.ts';

@@ -1,8 +1,8 @@
 /** Checks of the built microVMs and their helpers. */
 
 import { dirname, join, resolve } from 'node:path';
-import { chipsetOf, pinnedMachine, qemuProblem, versionRank } from '@n3x/core/model/qemu';
-import { bootOf } from '@n3x/core/model/vm';
+import { chipsetOf, pinnedMachine, qemuProblem, versionRank } from '@n3x/core/model/host/qemu';
+import { bootOf } from '@n3x/core/model/vm/vm';
 import { realpath } from '../../../base/disk.ts';
 import { exists } from '../../../base/files.ts';
 import { findMarkedProcess, HELPER_ID_VARIABLE } from '../../../base/process-identity.ts';

@@ -1,7 +1,7 @@
 /** Checks of the kernel's devices and limits. */
 
 import { join } from 'node:path';
-import { hasKvm } from '@n3x/core/model/host';
+import { hasKvm } from '@n3x/core/model/host/host';
 import { access, constants, readdir, stat } from '../../../base/disk.ts';
 import { exists } from '../../../base/files.ts';
 import { bad, type CheckResult, ok, warn } from '../survey/check-result.ts';

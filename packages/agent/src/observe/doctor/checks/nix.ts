@@ -2,7 +2,7 @@
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import { access, constants } from '../../../base/disk.ts';
 import { toolEnvironment } from '../../../base/exec.ts';
 import { exists, isDenied, isMissing } from '../../../base/files.ts';

@@ -1,7 +1,7 @@
 /** Checks that this host has what it needs to use each backup target. It asks no server. */
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
-import type { BackupTarget } from '@n3x/core/model/backup-target';
+import type { BackupTarget } from '@n3x/core/model/backup/backup-target';
 import { accessTo } from '../../../backups/credentials.ts';
 import { resticDirectory } from '../../../backups/restic-host.ts';
 import { withStandIns } from '../../../backups/stand-ins.ts';

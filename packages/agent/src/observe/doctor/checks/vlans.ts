@@ -1,6 +1,6 @@
 /** Checks whether the host's own bridges carry the VLANs of networks. */
 import { hostNetworks } from '@n3x/core/host/networks/host-networks';
-import { blockedText } from '@n3x/core/model/bridge-text';
+import { blockedText } from '@n3x/core/model/network/bridge-text';
 import { readPortVlans, vlanProblem } from '../../../drivers/network/bridge-vlans.ts';
 import { parseLinks } from '../../../drivers/network/links.ts';
 import { run } from '../../../drivers/network/programs.ts';

@@ -1,8 +1,8 @@
 /** Observations that several checks share. Each is made once, on first use. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Host } from '@n3x/core/model/host';
-import type { Vm } from '@n3x/core/model/vm';
+import type { Host } from '@n3x/core/model/host/host';
+import type { Vm } from '@n3x/core/model/vm/vm';
 import type { Exec } from '../../../base/exec.ts';
 import { exists } from '../../../base/files.ts';
 import { readStored } from '../../../base/guarded-files.ts';

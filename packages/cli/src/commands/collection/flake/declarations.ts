@@ -1,7 +1,7 @@
 /** Turns the options of one object into its declaration, with the parsers of the flags. */
 import { type Declaration, declarationSchema } from '@n3x/core/api/collection-routes';
 import { normalized } from '@n3x/core/api/normalize';
-import type { DeclaredKind } from '@n3x/core/model/collection';
+import type { DeclaredKind } from '@n3x/core/model/collection/collection';
 import { describeIssues, issueLine } from '@n3x/core/model/issues';
 import { z } from 'zod';
 import { UsageError } from '../../../sdk/errors/usage-error.ts';

@@ -2,9 +2,10 @@
  * The flags whose texts have parts, such as `--volume`. Their options also take each text as a set of fields, which modules
  * can merge. Such an entry becomes the text again, so the parser of the flag has the only rules.
  */
-import { DISK_BUSES } from '@n3x/core/model/boot-limits';
-import { ruleText } from '@n3x/core/model/network-rule';
+
+import { ruleText } from '@n3x/core/model/network/network-rule';
 import { formatSizeMib } from '@n3x/core/model/quantity';
+import { DISK_BUSES } from '@n3x/core/model/vm/boot-limits';
 import { DOMAINS, FILE_SYSTEMS, MACVTAP_MODES } from '../../../sdk/requests/choices.ts';
 import { parseForward, parseInterface, parseNetworkChoice } from '../../../sdk/requests/network.ts';
 import { parseRule } from '../../../sdk/requests/network-rules.ts';

@@ -2,8 +2,8 @@
 import type { Declaration } from '@n3x/core/api/collection-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
-import { SOURCE_ROLES } from '@n3x/core/model/built';
-import { isPinned } from '@n3x/core/model/flake-refs';
+import { SOURCE_ROLES } from '@n3x/core/model/vm/built';
+import { isPinned } from '@n3x/core/model/vm/flake-refs';
 import { type Context, WAIT_TIMEOUT_MS } from '../../../invocation/context.ts';
 import { UsageError } from '../../../sdk/errors/usage-error.ts';
 import { parseWholeFlake } from '../../../sdk/requests/flake-reference.ts';

@@ -4,11 +4,11 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Declaration } from '@n3x/core/api/collection-routes';
-import { SOURCE_ROLES, type SourceRole } from '@n3x/core/model/built';
-import { isPinned } from '@n3x/core/model/flake-refs';
 import { isLocalFlake, type NixSystem, nixSystemSchema } from '@n3x/core/model/names';
-import type { VmSpec } from '@n3x/core/model/vm';
-import { VM_FIELDS } from '@n3x/core/model/vm-fields/table';
+import { SOURCE_ROLES, type SourceRole } from '@n3x/core/model/vm/built';
+import { VM_FIELDS } from '@n3x/core/model/vm/fields/table';
+import { isPinned } from '@n3x/core/model/vm/flake-refs';
+import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { guestSpec } from './collections.ts';
 import { FlakeError, type Programs } from './programs.ts';
 import { repositoryOf } from './references.ts';

@@ -1,14 +1,14 @@
 /** The settings of a declaration as the values of options, as far as options can say them. */
 import type { Declaration } from '@n3x/core/api/collection-routes';
-import { isMachineVolume, ROOT_VOLUME } from '@n3x/core/model/boot-limits';
-import type { Mapping } from '@n3x/core/model/device';
-import type { NetworkSpec } from '@n3x/core/model/network';
-import { ruleText } from '@n3x/core/model/network-rule';
-import type { Quotas } from '@n3x/core/model/project';
-import type { Protection } from '@n3x/core/model/protection';
+import type { Mapping } from '@n3x/core/model/device/device';
+import type { NetworkSpec } from '@n3x/core/model/network/network';
+import { ruleText } from '@n3x/core/model/network/network-rule';
+import type { Quotas } from '@n3x/core/model/project/project';
 import { formatSizeMib } from '@n3x/core/model/quantity';
-import type { Retention } from '@n3x/core/model/retention';
-import type { InlineSource, VmSpec } from '@n3x/core/model/vm';
+import type { Retention } from '@n3x/core/model/snapshot/retention';
+import { isMachineVolume, ROOT_VOLUME } from '@n3x/core/model/vm/boot-limits';
+import type { InlineSource, VmSpec } from '@n3x/core/model/vm/vm';
+import type { Protection } from '@n3x/core/model/volume/protection';
 import { UsageError } from '../../../sdk/errors/usage-error.ts';
 import { RESOURCES } from '../../../sdk/requests/project-settings.ts';
 import { presentTexts, secondsText, volumeText } from '../../../sdk/requests/vm-flag-texts.ts';

@@ -2,8 +2,8 @@
  * The options of a collection in a flake. They are the flags of the verbs that create each kind, so a new flag is a new
  * option. The Nix module, its reference and the check of a flake's output all follow from this table.
  */
-import { DECLARED_KINDS, type DeclaredKind } from '@n3x/core/model/collection';
-import { REPLICAS_MAX } from '@n3x/core/model/protection';
+import { DECLARED_KINDS, type DeclaredKind } from '@n3x/core/model/collection/collection';
+import { REPLICAS_MAX } from '@n3x/core/model/volume/protection';
 import { Command, type Option } from 'commander';
 import { STRATEGIES } from '../../../sdk/requests/choices.ts';
 import { RESOURCES } from '../../../sdk/requests/project-settings.ts';

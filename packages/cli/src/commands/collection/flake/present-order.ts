@@ -4,8 +4,8 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Declaration } from '@n3x/core/api/collection-routes';
-import { ROOT_VOLUME } from '@n3x/core/model/boot-limits';
-import { type InterfacePairs, pairInterfaces } from '@n3x/core/model/interface-pairs';
+import { type InterfacePairs, pairInterfaces } from '@n3x/core/model/network/interface-pairs';
+import { ROOT_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import { VM_FLAGS } from '../../../sdk/requests/vm-flags.ts';
 import { parseVolume } from '../../../sdk/requests/volume.ts';
 import { type Entry, entriesOf } from './entries.ts';

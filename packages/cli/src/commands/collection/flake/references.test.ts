@@ -1,4 +1,4 @@
-import { isPinned } from '@n3x/core/model/flake-refs';
+import { isPinned } from '@n3x/core/model/vm/flake-refs';
 import t from 'tap';
 import { pinnedReference, remoteReference, repositoryOf } from './references.ts';
 

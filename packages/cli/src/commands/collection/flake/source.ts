@@ -2,8 +2,8 @@
 import { posix } from 'node:path';
 import querystring from 'node:querystring';
 import { withoutSecrets } from '@n3x/core/base/url-secrets';
-import { SOURCE_ROLES, type SourceRole } from '@n3x/core/model/built';
 import { isLocalFlake } from '@n3x/core/model/names';
+import { SOURCE_ROLES, type SourceRole } from '@n3x/core/model/vm/built';
 import { z } from 'zod';
 import { type Programs, wrongFlake } from './programs.ts';
 import { type Locked, lockedSchema, pinnedReference, remoteReference, withParameters } from './references.ts';

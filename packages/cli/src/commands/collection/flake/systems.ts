@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { configurationPath, findGuest, guestName } from '@n3x/core/guest/flake-guest';
 import { writeFlake } from '@n3x/core/guest/flake-writer';
 import { expression, nixString } from '@n3x/core/guest/nix-text';
-import { NEWEST_HARDWARE } from '@n3x/core/model/hardware-revision';
 import type { NixSystem } from '@n3x/core/model/names';
-import type { Allocation, InlineSource, VmSpec } from '@n3x/core/model/vm';
+import { NEWEST_HARDWARE } from '@n3x/core/model/vm/hardware-revision';
+import type { Allocation, InlineSource, VmSpec } from '@n3x/core/model/vm/vm';
 import type { Terminal } from '../../../terminal/terminal.ts';
 import type { Programs } from './programs.ts';
 

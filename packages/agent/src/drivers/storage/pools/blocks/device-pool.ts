@@ -2,7 +2,7 @@
 
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { PoolAbilities, PoolHealth } from '@n3x/core/model/pool';
+import type { PoolAbilities, PoolHealth } from '@n3x/core/model/volume/pool';
 import { syncDirectory } from '../../../../base/atomic-file.ts';
 import { lstat, open, readlink, rename, rm, separateDisk, symlink } from '../../../../base/disk.ts';
 import { DriverFailure, failedOutcome } from '../../../../base/failure.ts';

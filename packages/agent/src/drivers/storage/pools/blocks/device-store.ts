@@ -1,5 +1,5 @@
 /** What makes and removes the block devices of a pool. It knows them by name, and knows nothing of directories. */
-import type { PoolHealth } from '@n3x/core/model/pool';
+import type { PoolHealth } from '@n3x/core/model/volume/pool';
 import type { DriverFailure } from '../../../../base/failure.ts';
 import type { ByteRange } from '../pool-driver.ts';
 

@@ -2,7 +2,7 @@
 import { mkdir, mkdtemp, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import type { PoolHealth } from '@n3x/core/model/pool';
+import type { PoolHealth } from '@n3x/core/model/volume/pool';
 import { exec } from '../../../../base/exec.ts';
 import { DriverFailure } from '../../../../base/failure.ts';
 import { namesIn } from '../../../../base/files.ts';

@@ -1,5 +1,5 @@
 /** Devices in a thin pool of LVM. Images, snapshots and clones are all thin volumes, and none depends on another. */
-import type { PoolHealth } from '@n3x/core/model/pool';
+import type { PoolHealth } from '@n3x/core/model/volume/pool';
 import type { Exec } from '../../../../base/exec.ts';
 import { DriverFailure } from '../../../../base/failure.ts';
 import type { ByteRange } from '../pool-driver.ts';

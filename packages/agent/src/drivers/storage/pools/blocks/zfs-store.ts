@@ -1,6 +1,6 @@
 /** Devices as sparse volumes of ZFS, below one dataset. zfs-datasets.ts describes their names and their removal. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { PoolHealth } from '@n3x/core/model/pool';
+import type { PoolHealth } from '@n3x/core/model/volume/pool';
 import type { Exec } from '../../../../base/exec.ts';
 import { DriverFailure } from '../../../../base/failure.ts';
 import { KeyedQueue } from '../../../../base/keyed-queue.ts';

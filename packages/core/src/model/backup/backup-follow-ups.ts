@@ -1,0 +1,38 @@
+/** Follow-ups: what a schedule does with its backups. It copies them, verifies their targets, and boots them as a test. */
+import { z } from 'zod';
+import { nameSchema } from '../names.ts';
+
+/** How a follow-up has gone. Times are ms since 1970. */
+export const attemptsSchema = z.strictObject({
+  passedAtMs: z.number().optional(),
+  /** Present if the last attempt has failed. `count` decides how long the next one waits. */
+  failed: z.strictObject({ atMs: z.number(), count: z.int().min(0), message: z.string().max(512) }).optional(),
+});
+/** How a follow-up has gone. */
+export type Attempts = z.infer<typeof attemptsSchema>;
+
+/** One follow-up of a schedule in one target. The attempts of tests are stored with each VM. */
+export const followUpSchema = attemptsSchema.extend({
+  type: z.enum(['copy', 'verify', 'test']),
+  target: nameSchema,
+  /** When it was turned on. For a copy that is behind, since when it is. */
+  sinceMs: z.number(),
+  /** Present while the second target may lack a backup. Only a job from after this log index ends that. */
+  behindIndex: z.int().optional(),
+  /** Set if the last copy has failed only for some backups. So its target works. */
+  isPartial: z.literal(true).optional(),
+});
+/** One follow-up of a schedule in one target. */
+export type FollowUp = z.infer<typeof followUpSchema>;
+
+/** A follow-up as users see it. */
+export const standingSchema = z.object({
+  type: followUpSchema.shape.type,
+  target: z.string(),
+  /** Null until it has passed. For tests, the VM with the oldest result counts. */
+  passedAtMs: z.number().nullable(),
+  /** Present if it has failed or is overdue. `code` is the code of its warning. */
+  problem: z.object({ code: z.string(), message: z.string() }).optional(),
+});
+/** A follow-up as users see it. */
+export type Standing = z.infer<typeof standingSchema>;

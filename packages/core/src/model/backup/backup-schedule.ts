@@ -1,0 +1,89 @@
+/** Backup schedules: which VMs of a project are backed up, when, and how many backups are kept. */
+import { z } from 'zod';
+import { collectionMarkSchema } from '../collection/collection.ts';
+import { labelsSchema, nameSchema } from '../names.ts';
+import { since } from '../since.ts';
+import { retentionSchema } from '../snapshot/retention.ts';
+import { vmNameSchema } from '../vm/vm-name.ts';
+import { followUpSchema } from './backup-follow-ups.ts';
+
+const daysSchema = z.int().min(1).max(366);
+
+/** What a user says about a schedule. */
+export const scheduleSettingsSchema = z.strictObject({
+  target: nameSchema,
+  /** A VM must have all of these labels. Without any, it takes every VM of the project that has volumes. */
+  select: labelsSchema,
+  /** Times of the day. */
+  at: z
+    .array(z.string().regex(/^(?:[01]\d|2[0-3]):[0-5]\d(?::[0-5]\d)?$/, 'a time of the day is like 02:30 or 23:15:30'))
+    .min(1)
+    .max(24),
+  timeZone: z.string().regex(/^[\w/+-]{1,64}$/, 'a time zone is like UTC or Europe/Berlin'),
+  keep: retentionSchema,
+  /** Whether guests are asked to freeze their file systems. */
+  quiesce: z.literal(true).optional(),
+  /** A second target. It gets a copy of each backup, and has the same retention. */
+  copyTo: since(7, 'refuse', nameSchema.optional()),
+  /** The days between two checks that read all data of its targets. */
+  verifyDays: since(7, 'refuse', daysSchema.optional()),
+  /** The days between two test restores of each VM. */
+  testDays: since(7, 'refuse', daysSchema.optional()),
+});
+/** What a user says about a schedule. */
+export type ScheduleSettings = z.infer<typeof scheduleSettingsSchema>;
+
+/** What a user may change about a schedule. Its backups stay its own. Null turns a setting off. */
+export const scheduleChangesSchema = scheduleSettingsSchema
+  .omit({ target: true })
+  .extend({ quiesce: z.boolean() })
+  .partial()
+  .extend({
+    target: since(7, 'refuse', nameSchema.optional()),
+    copyTo: since(7, 'refuse', nameSchema.nullable().optional()),
+    verifyDays: since(7, 'refuse', daysSchema.nullable().optional()),
+    testDays: since(7, 'refuse', daysSchema.nullable().optional()),
+  });
+
+/** The settings after these changes. */
+export function changedSettings(
+  old: ScheduleSettings,
+  changes: z.infer<typeof scheduleChangesSchema>,
+): ScheduleSettings {
+  const { select = old.select, at = old.at, timeZone = old.timeZone, keep = old.keep, quiesce = old.quiesce } = changes;
+  const { copyTo = old.copyTo, verifyDays = old.verifyDays, testDays = old.testDays } = changes;
+  return {
+    target: changes.target ?? old.target,
+    select,
+    at,
+    timeZone,
+    keep,
+    ...(quiesce ? { quiesce } : {}),
+    ...(copyTo ? { copyTo } : {}),
+    ...(verifyDays ? { verifyDays } : {}),
+    ...(testDays ? { testDays } : {}),
+  };
+}
+
+/** The targets that have the backups of a schedule. */
+export function targetsOf({ target, copyTo }: ScheduleSettings): string[] {
+  return copyTo === undefined ? [target] : [target, copyTo];
+}
+
+/** A backup schedule. It is named like a VM of its project. */
+export const backupScheduleSchema = z.strictObject({
+  kind: z.literal('backupschedule'),
+  name: vmNameSchema,
+  settings: scheduleSettingsSchema,
+  createdAtMs: z.number(),
+  /** Its backups name this, so that a later schedule with its name leaves them alone. Absent before command format 6. */
+  createdIndex: z.int().min(1).optional(),
+  /** The job of its first backup in command format 7. A deleted VM without a backup since then keeps all that it has. */
+  agingIndex: z.int().min(1).optional(),
+  /** A copy comes first. */
+  followUps: z.array(followUpSchema).max(4).optional(),
+  modifiedIndex: z.int(),
+  /** Absent unless `n3xctl apply` manages it. */
+  collection: collectionMarkSchema.optional(),
+});
+export type BackupSchedule = z.infer<typeof backupScheduleSchema>;

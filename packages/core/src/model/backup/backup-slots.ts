@@ -1,0 +1,21 @@
+/** The moments at which a schedule wants a backup. */
+
+import { isTimeZone, localDay, momentOf } from '../time-zones.ts';
+import type { ScheduleSettings } from './backup-schedule.ts';
+
+/**
+ * The latest moment of a schedule up to `nowMs`, and the next one. Each time of the day has exactly one moment per day,
+ * also when the clocks skip or repeat it. A host that does not know the zone takes UTC, so that backups go on.
+ */
+export function slotsAround(
+  { at, timeZone: wanted }: Pick<ScheduleSettings, 'at' | 'timeZone'>,
+  nowMs: number,
+): { readonly lastMs: number; readonly nextMs: number } {
+  const timeZone = isTimeZone(wanted) ? wanted : 'UTC';
+  const today = localDay(timeZone, nowMs);
+  const slots = [-2, -1, 0, 1, 2].flatMap((days) => at.map((time) => momentOf(timeZone, today + days, time)));
+  return {
+    lastMs: Math.max(...slots.filter((slotMs) => slotMs <= nowMs)),
+    nextMs: Math.min(...slots.filter((slotMs) => slotMs > nowMs)),
+  };
+}

@@ -1,0 +1,115 @@
+/** Backup targets: restic repositories. The log has the names of key files, and never their content. */
+import { z } from 'zod';
+import { collectionMarkSchema } from '../collection/collection.ts';
+import { nameSchema } from '../names.ts';
+import { recipientSchema } from '../secret/secret.ts';
+import { backupIdSchema } from './vm-backups.ts';
+
+const HOST = String.raw`(?:[A-Za-z0-9][\w.-]*|\[[0-9A-Fa-f:.]+\])`;
+const USER = String.raw`(?:(?<user>\w[\w.-]*)@)?`;
+const SFTP_FORMS = [
+  new RegExp(String.raw`^sftp://${USER}(?<host>${HOST})(?::(?<port>\d{1,5}))?/\P{Cc}+$`, 'u'),
+  new RegExp(String.raw`^sftp:${USER}(?<host>[A-Za-z0-9][\w.-]*):\P{Cc}+$`, 'u'),
+];
+const OTHER_FORMS = [
+  /^\/\P{Cc}+$/u,
+  new RegExp(String.raw`^rest:https?://${HOST}(?::\d{1,5})?(?:/[\w./~%-]*)?$`),
+  new RegExp(String.raw`^s3:(?:https?://)?${HOST}(?::\d{1,5})?/[\w./~%-]+$`),
+];
+
+/** Where ssh must log in for an SFTP repository. Undefined for all other repositories. */
+export function sftpLogin(repository: string): Partial<Record<'user' | 'host' | 'port', string>> | undefined {
+  return SFTP_FORMS.map((form) => form.exec(repository)?.groups).find((groups) => groups !== undefined);
+}
+
+/** Why a text is no repository; undefined when it is one. The reason never repeats the text, which may have a password. */
+export function repositoryProblem(text: string): string | undefined {
+  if (/^(?:rest:|s3:).*@|^sftp:(?:\/\/)?[^/:@]+:[^/@]+@/.test(text)) {
+    return 'the repository must not contain a user with a password, because every host stores it: put them into the file of --credentials-file';
+  }
+  if (text.length <= 512 && [...SFTP_FORMS, ...OTHER_FORMS].some((form) => form.test(text))) return undefined;
+  return 'a repository is /ABSOLUTE/PATH, sftp:USER@HOST:PATH, sftp://USER@HOST:PORT//PATH, s3:HOST/BUCKET or rest:https://HOST/PATH';
+}
+
+/** restic splits its ssh command into words, so these paths have no spaces or quotes. */
+const fileSchema = z
+  .string()
+  .max(512)
+  .regex(/^\/[\w./@+-]+$/, 'a file on the hosts is an absolute path from A-Z a-z 0-9 . _ - + @ /');
+
+/** What an admin says about a target. Each file must exist on every host that has volumes or answers n3xctl. */
+export const targetSettingsSchema = z.strictObject({
+  repository: z.string().superRefine((text, context) => {
+    const message = repositoryProblem(text);
+    if (message !== undefined) context.addIssue({ code: 'custom', message });
+  }),
+  /** The password of the repository. */
+  keyFile: fileSchema,
+  /** Lines of `NAME=VALUE` for S3 and REST. */
+  credentialsFile: fileSchema.optional(),
+  /** Certificates of the authorities that the server's certificate may come from. */
+  caFile: fileSchema.optional(),
+  sshKeyFile: fileSchema.optional(),
+  knownHostsFile: fileSchema.optional(),
+});
+/** What an admin says about a target. */
+export type TargetSettings = z.infer<typeof targetSettingsSchema>;
+
+/** The files that open a target. An absent one does not change. */
+export const targetFilesSchema = targetSettingsSchema.omit({ repository: true }).partial();
+
+/** The fields that name those files. */
+export const TARGET_FILES = targetFilesSchema.keyof().options;
+
+/** The part of a repository's address that says whose login opens it. */
+export function serverOf(repository: string): string {
+  const login = sftpLogin(repository);
+  if (login !== undefined) return `sftp:${login.user ?? ''}@${login.host}:${login.port ?? ''}`;
+  return /^(?:rest|s3):(?:https?:\/\/)?[^/]+/.exec(repository)?.[0] ?? '';
+}
+
+/** The settings with other files. */
+export function withFiles(settings: TargetSettings, files: z.infer<typeof targetFilesSchema>): TargetSettings {
+  return { ...settings, ...files, keyFile: files.keyFile ?? settings.keyFile };
+}
+
+/** How a job has stored the cluster's state as of the log index `index`. */
+export const stateResultSchema = z.strictObject({ index: z.int().min(1), failure: z.string().max(512).optional() });
+/** How a job has stored the cluster's state. */
+export type StateResult = z.infer<typeof stateResultSchema>;
+
+/** Maximum number of unfinished backups that a target keeps. */
+export const UNFINISHED_MAX = 256;
+
+/** A check has read `done` of its `total` slices. restic divides a repository into at most 256. */
+export const slicesSchema = z.strictObject({ done: z.int().min(1).max(256), total: z.int().min(1).max(256) });
+/** How far a check is. */
+export type Slices = z.infer<typeof slicesSchema>;
+
+export const backupTargetSchema = z.strictObject({
+  kind: z.literal('backuptarget'),
+  name: nameSchema,
+  settings: targetSettingsSchema,
+  /** The public half of the key for secrets that follows from its repository. Absent if it must not open them. */
+  recipient: recipientSchema.optional(),
+  /** The last try to store the cluster's state in it. */
+  state: stateResultSchema.extend({ atMs: z.number() }).optional(),
+  /** Present while it may hold data that nothing needs. `hostId` should prune it. */
+  untidy: z.strictObject({ hostId: z.int().min(1).optional() }).optional(),
+  /** The VMs whose last backup to it has left steps for the next one. The oldest first. */
+  unfinished: z
+    .array(z.strictObject({ uid: z.string().max(64), hostId: z.int().min(1), atMs: z.number() }))
+    .max(UNFINISHED_MAX)
+    .optional(),
+  /** How far its last check came, which began at `atMs` and did not end. */
+  checked: slicesSchema.extend({ atMs: z.number() }).optional(),
+  /** Why its last prune has failed. */
+  pruneFailure: z.string().max(512).optional(),
+  /** Present since a job could not read its data. `backup` is set while that concerns only one backup. */
+  unreadable: z.strictObject({ message: z.string().max(512), backup: backupIdSchema.optional() }).optional(),
+  createdAtMs: z.number(),
+  modifiedIndex: z.int(),
+  /** Absent unless `n3xctl apply` manages it. */
+  collection: collectionMarkSchema.optional(),
+});
+export type BackupTarget = z.infer<typeof backupTargetSchema>;

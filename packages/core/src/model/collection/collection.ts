@@ -1,0 +1,35 @@
+/** Collections. A collection is the group of objects that one set of files declares. Each object names its own. */
+import { z } from 'zod';
+import { vmNameSchema } from '../vm/vm-name.ts';
+
+/** The kinds that files can declare. An object can depend only on the kinds before its own. */
+export const DECLARED_KINDS = [
+  'network',
+  'project',
+  'backuptarget',
+  'backupschedule',
+  'image',
+  'device',
+  'vm',
+  'vmset',
+] as const;
+/** A kind that files can declare. */
+export type DeclaredKind = (typeof DECLARED_KINDS)[number];
+
+/** Whether command format 5 and its n3xctl know this kind in files. */
+export function isFirstKind(kind: unknown): boolean {
+  return kind === 'network' || kind === 'project' || kind === 'vm' || kind === 'vmset';
+}
+
+/** Maximum number of objects in the files of one collection. */
+export const DECLARED_MAX = 1000;
+
+/** Name of a collection. Each project has its own names, as for VMs. */
+export const collectionNameSchema = vmNameSchema;
+
+/** The collection that an object belongs to. */
+export const collectionMarkSchema = z.strictObject({
+  name: collectionNameSchema,
+  /** Hash of the object's settings after the last apply. Another hash means drift. */
+  digest: z.int(),
+});

@@ -1,0 +1,356 @@
+/**
+ * A follow keeps hosts and collections at the newest commit of a branch. It only decides when: rollouts and applies do the
+ * work. See `docs/internals/decisions/follows.md`.
+ */
+import { z } from 'zod';
+import { collectionNameSchema, DECLARED_KINDS, DECLARED_MAX } from '../collection/collection.ts';
+import { flakeRefSchema, labelsSchema, nameSchema } from '../names.ts';
+import { ROLLOUT_HOSTS_MAX, rolloutSpecSchema } from '../rollout/rollout.ts';
+import { systemPathSchema } from '../rollout/rollout-host.ts';
+import { since } from '../since.ts';
+import { keyIdSchema } from '../user/user.ts';
+import { allocationSchema, vmSpecSchema } from '../vm/vm.ts';
+import { vmNameSchema } from '../vm/vm-name.ts';
+import { branchSchema } from './branch.ts';
+import { openingSchema, windowSchema } from './window.ts';
+
+/** Maximum number of follows of a cluster. */
+export const FOLLOWS_MAX = 16;
+/** Maximum number of collections of one follow. */
+export const FOLLOWED_COLLECTIONS_MAX = 32;
+/** Maximum number of objects that one commit declares, and of those that it changes or deletes. */
+export const FOLLOWED_OBJECTS_MAX = 2 * DECLARED_MAX;
+/** Maximum length of the declarations that one commit changes. */
+export const CHANGE_LENGTH_MAX = 768 * 1024;
+/** Maximum number of past commits that a follow lists. */
+export const OUTCOMES_MAX = 10;
+/** Maximum length of a message. */
+export const FOLLOW_TEXT_MAX = 1024;
+/** Maximum length of the subject of a commit. */
+export const SUBJECT_MAX = 100;
+
+/** Maximum number of notes that a follow keeps of one commit. */
+export const FOLLOW_NOTES_MAX = 32;
+/** The first command format in which follows build guests ahead, spare the unwell, retry and catch up. */
+export const UNATTENDED_SINCE = 8;
+
+/** The full id of a Git commit. */
+export const commitSchema = z.string().regex(/^[0-9a-f]{40}$/, 'the id of a commit has 40 hex digits');
+const message = z.string().max(FOLLOW_TEXT_MAX);
+
+/** A commit as people know it. */
+export const namedCommitSchema = z.strictObject({ commit: commitSchema, subject: z.string().max(SUBJECT_MAX) });
+/** A commit as people know it. */
+export type NamedCommit = z.infer<typeof namedCommitSchema>;
+
+/** What an admin says about a follow. */
+export const followSettingsSchema = z.strictObject({
+  flake: branchSchema,
+  /** Time between two fetches. */
+  intervalSeconds: z.int().min(1).max(86_400),
+  /** Time limit for the evaluation of a commit, and for each step until its guests are ready. */
+  stepSeconds: z.int().min(10).max(86_400),
+  /** Absent: reboots and restarts do not wait. */
+  window: windowSchema.optional(),
+  /** The text of an `allowed_signers` file of ssh-keygen(1). One of its keys must have signed the newest commit. */
+  signers: z.string().min(1).max(16_384).optional(),
+  /** Set if it takes over objects that were made by hand or by another collection. */
+  take: z.literal(true).optional(),
+  /** Set if it leaves all hosts alone. */
+  skipsHosts: z.literal(true).optional(),
+  /** What a failure takes back: only what has `failed`, or `all` of the commit. Absent in a follow from before format 8: all. */
+  rollback: since(8, 'refuse', z.enum(['failed', 'all']).optional()),
+  /** The options of its rollouts. An absent one has the default of a rollout. */
+  rollout: rolloutSpecSchema
+    .omit({ flake: true, action: true, retry: true })
+    .extend({ select: labelsSchema })
+    .partial(),
+});
+/** What an admin says about a follow. */
+export type FollowSettings = z.infer<typeof followSettingsSchema>;
+
+/** New values for some settings. Null turns a setting off. Options of the rollout that it does not name stay. */
+export const followChangesSchema = followSettingsSchema
+  .extend({
+    window: windowSchema.nullable(),
+    signers: followSettingsSchema.shape.signers.unwrap().nullable(),
+    take: z.boolean(),
+    skipsHosts: z.boolean(),
+    rollout: followSettingsSchema.shape.rollout.extend({ lock: nameSchema.nullable().optional() }),
+  })
+  .partial();
+/** New values for some settings. */
+export type FollowChanges = z.infer<typeof followChangesSchema>;
+
+const referenceSchema = z.strictObject({ kind: z.enum(DECLARED_KINDS), name: vmNameSchema });
+
+const referencesSchema = z.array(referenceSchema).max(FOLLOWED_OBJECTS_MAX);
+
+/** A consequence of a commit for one object. `code` is that of a note. */
+export const followNoteSchema = referenceSchema.extend({ code: z.string().max(32), message });
+/** A consequence of a commit for one object. */
+export type FollowNote = z.infer<typeof followNoteSchema>;
+const notesSchema = z.array(followNoteSchema).max(FOLLOW_NOTES_MAX);
+
+/** A VM as it will be after its step, so that its host can build it while the commit waits. */
+const plannedBuildSchema = z.strictObject({
+  name: vmNameSchema,
+  /** The VM or set that the commit declares. */
+  guest: referenceSchema,
+  /** Its likely host, for as long as it does not exist. */
+  hostId: z.int().min(1),
+  uid: z.string().max(64),
+  spec: vmSpecSchema,
+  allocation: allocationSchema,
+  hardware: z.int().optional(),
+});
+
+/** How such a build has ended. `retrying`: it has failed for a reason that may pass. */
+export const buildReportSchema = z.strictObject({ result: z.enum(['built', 'failed', 'retrying']), message });
+
+const aheadBuildSchema = plannedBuildSchema.extend({
+  report: buildReportSchema.extend({ hostId: z.int().min(1) }).optional(),
+});
+/** A VM that its host builds while the commit waits. */
+export type AheadBuild = z.infer<typeof aheadBuildSchema>;
+
+/** One object that a step changes. */
+export const followItemSchema = referenceSchema.extend({
+  action: z.enum(['create', 'change', 'take', 'delete']),
+  /** The first few fields that change. */
+  fields: z.array(z.string().max(128)).max(4),
+  /** Its declaration as JSON, which only the API reads. Absent for `delete`, and once the step is applied. */
+  text: z.string().max(CHANGE_LENGTH_MAX).optional(),
+  /** Set if it gets an empty volume, although a former guest has left one. That waits for an approval. */
+  startsEmpty: since(8, 'omit', z.literal(true).optional()),
+});
+/** One object that a step changes. */
+export type FollowItem = z.infer<typeof followItemSchema>;
+
+/** One apply. It either deletes its objects or declares them. */
+export const followStepSchema = z.strictObject({
+  collection: collectionNameSchema,
+  items: z.array(followItemSchema).min(1).max(DECLARED_MAX),
+  /** Whether it restarts or stops a guest, and so waits for the window. */
+  interrupts: z.boolean(),
+  /** Whether it deletes an object or data, and so waits for an approval. */
+  deletes: z.boolean(),
+});
+/** One apply. */
+export type FollowStep = z.infer<typeof followStepSchema>;
+
+/** A collection of a commit, with the objects that it declares. */
+export const followedCollectionSchema = z.strictObject({
+  name: collectionNameSchema,
+  /** `digest` is the hash of an object's settings after the deployment. An apply by hand does not change it. */
+  objects: z.array(referenceSchema.extend({ digest: z.int().optional() })).max(DECLARED_MAX),
+});
+
+/** What a commit means for the cluster. */
+export const commitPlanSchema = z.strictObject({
+  /** The hosts that it has a configuration for. */
+  hosts: z.array(nameSchema).max(ROLLOUT_HOSTS_MAX),
+  collections: z.array(followedCollectionSchema).max(FOLLOWED_COLLECTIONS_MAX),
+  steps: z.array(followStepSchema).max(FOLLOWED_OBJECTS_MAX),
+  builds: since(8, 'omit', z.array(plannedBuildSchema).max(FOLLOWED_OBJECTS_MAX).optional()),
+  /** Warnings come first. */
+  notes: since(8, 'omit', notesSchema.optional()),
+  /** The guests that keep their rollback, because the commit still has the build that they have left. */
+  held: since(8, 'omit', referencesSchema.optional()),
+});
+/** What a commit means for the cluster. */
+export type CommitPlan = z.infer<typeof commitPlanSchema>;
+
+/** An object that a step has started, rebuilt or deleted. `revision` is the revision that it has given to a set. */
+const watchedSchema = referenceSchema.extend({ isDeleted: z.literal(true).optional(), revision: z.int().optional() });
+/** An object that must be ready, or gone, before the next step. */
+export type Watched = z.infer<typeof watchedSchema>;
+
+/** One commit on its way. */
+const changeSchema = z.strictObject({
+  ...namedCommitSchema.shape,
+  ...commitPlanSchema.shape,
+  builds: z.array(aheadBuildSchema).max(FOLLOWED_OBJECTS_MAX).optional(),
+  /** Set if the commit has ended before, and now only goes to what has stayed behind. */
+  catchesUp: z.literal(true).optional(),
+  /** The guests of its steps that were unwell when it began. */
+  unwell: referencesSchema.optional(),
+  /** The guests that have got their declaration, and that it has not waited for. */
+  spared: referencesSchema.optional(),
+  /** The flake at this commit. */
+  flake: flakeRefSchema,
+  sinceMs: z.number(),
+  /** `planned`: nothing has changed yet. Then come the hosts, and then the steps. After a failure, both go back. */
+  phase: z.enum(['planned', 'hosts', 'steps', 'stepsBack', 'hostsBack']),
+  rollout: z.strictObject({ name: nameSchema, createdIndex: z.int().min(1) }).optional(),
+  approved: z.literal(true).optional(),
+  /** Set after a pause, until the leader has seen that this commit is still the head. */
+  wasPaused: z.literal(true).optional(),
+  /** Set while the window is open. */
+  opening: openingSchema.optional(),
+  /** How many steps are applied. */
+  applied: z.int().min(0),
+  /** The steps that take the applied ones back. The last one comes first. */
+  undo: z.array(followStepSchema).max(FOLLOWED_OBJECTS_MAX),
+  /** Set while the objects of the step at this log index are not ready. */
+  gate: z.strictObject({ index: z.int().min(1), watched: z.array(watchedSchema).max(DECLARED_MAX) }).optional(),
+  /** Why it goes back. */
+  failure: message.optional(),
+  /** Set if only a part goes back: what has `failed`, or the `hosts` too. */
+  takesBack: z.enum(['failed', 'hosts']).optional(),
+  /** The first thing that it could not delete, or could not take back. */
+  leftover: z.strictObject({ message }).optional(),
+});
+/** One commit on its way. */
+export type Change = z.infer<typeof changeSchema>;
+
+/**
+ * What became of a commit. `returned`: it failed, and its changes were taken back. `replaced`: the branch had moved on
+ * while it waited. The others are refusals, which change nothing.
+ */
+export const outcomeSchema = namedCommitSchema.extend({
+  result: z.enum(['deployed', 'returned', 'replaced', 'unsigned', 'rewritten', 'refused']),
+  atMs: z.number(),
+  message,
+  /** Set if only some hosts and guests have the commit. The message names the others. */
+  partial: z.literal(true).optional(),
+});
+/** What became of a commit. */
+export type Outcome = z.infer<typeof outcomeSchema>;
+
+/**
+ * A host or guest that a commit has left behind. `skipped`: the rollout has left the host out. `missing`: the commit has no
+ * configuration for it. `unwell`: the commit has not waited for the guest. `rollback`: a user has rolled it back.
+ */
+const lagSchema = z.strictObject({
+  kind: z.enum(['host', 'vm', 'vmset']),
+  name: vmNameSchema,
+  cause: z.enum(['skipped', 'missing', 'unwell', 'rollback', 'failed']),
+  commit: commitSchema,
+  /** Since the first commit that it has missed. */
+  sinceMs: z.number(),
+  /** Why a rollout has left it out. */
+  message: message.optional(),
+  /** How often it has begun to catch up, and when last. */
+  tried: z.strictObject({ times: z.int().min(1), atMs: z.number() }).optional(),
+  /** Set if it has failed to catch up. It then waits for the next commit. */
+  failure: message.optional(),
+});
+/** A host or guest that a commit has left behind. */
+export type Lag = z.infer<typeof lagSchema>;
+
+export const followSchema = z.strictObject({
+  kind: z.literal('follow'),
+  name: nameSchema,
+  createdIndex: z.int().min(1),
+  modifiedIndex: z.int(),
+  createdAtMs: z.number(),
+  settings: followSettingsSchema,
+  /** The key whose rights it has. `isOwn`: the key was made for this follow, and ends with it. */
+  key: z.strictObject({ id: keyIdSchema, isOwn: z.boolean() }),
+  paused: z.literal(true).optional(),
+  pausedAtMs: z.number().optional(),
+  /** When it saw the first head that it has not deployed. */
+  behindSinceMs: z.number().optional(),
+  behind: z
+    .array(lagSchema)
+    .max(ROLLOUT_HOSTS_MAX + FOLLOWED_OBJECTS_MAX)
+    .optional(),
+  /** The guests that have failed with their last new build, the latest failure last. They come last, so that they do not hold the others again. */
+  failed: referencesSchema.optional(),
+  /** The notes of the last commit that had some and has begun, with the time of its end. */
+  noted: z.strictObject({ commit: commitSchema, atMs: z.number(), notes: notesSchema }).optional(),
+  /** The last head of the branch that it has dealt with. Absent at first, and after a user has asked for another try. */
+  head: commitSchema.optional(),
+  /** The last commit that has begun. Each later commit must descend from it. */
+  base: commitSchema.optional(),
+  /** A commit that a user has accepted, although it does not descend from `base`. */
+  accepted: commitSchema.optional(),
+  /** Set if a user has resumed it. The next rollout then also tries systems that have failed before. */
+  retries: z.literal(true).optional(),
+  /** The last commit that was deployed completely. */
+  deployed: namedCommitSchema.extend({ atMs: z.number(), collections: commitPlanSchema.shape.collections }).optional(),
+  /** The hosts that have got a system from it. `runs` is set while a host reports another system. */
+  hosts: z
+    .array(
+      z.strictObject({
+        hostId: z.int().min(1),
+        commit: commitSchema,
+        system: systemPathSchema,
+        runs: systemPathSchema.optional(),
+      }),
+    )
+    .max(ROLLOUT_HOSTS_MAX),
+  /** Objects that still have the declaration of a commit that has failed or was replaced. `isStopped`: it has created this guest, and stopped it. */
+  strays: z
+    .array(referenceSchema.extend({ commit: commitSchema, isStopped: z.literal(true).optional() }))
+    .max(FOLLOWED_OBJECTS_MAX),
+  /** The collections that its commits have changed, until they have no objects. */
+  collections: z.array(collectionNameSchema).max(2 * FOLLOWED_COLLECTIONS_MAX),
+  /** Set while it cannot fetch the branch, or evaluate its head, for a reason that may pass. */
+  trouble: z
+    .strictObject({
+      sinceMs: z.number(),
+      message,
+      /** Set if the fetch works, and this commit cannot be planned. */
+      commit: commitSchema.optional(),
+      /** How often the cause has changed. */
+      changes: z.int().min(1).optional(),
+    })
+    .optional(),
+  change: changeSchema.optional(),
+  /** Oldest first. */
+  outcomes: z.array(outcomeSchema).max(OUTCOMES_MAX),
+});
+export type Follow = z.infer<typeof followSchema>;
+/** A follow with a commit on its way. */
+export type Changing = Follow & { readonly change: Change };
+
+interface Named {
+  readonly kind: string;
+  readonly name: string;
+}
+
+/** Whether it has a commit on its way. */
+export function isChanging(follow: Follow): follow is Changing {
+  return follow.change !== undefined;
+}
+
+/** Whether its commit has begun to change the cluster. */
+export function hasBegun({ change }: Pick<Follow, 'change'>): boolean {
+  return change !== undefined && change.phase !== 'planned';
+}
+
+/** Whether a change is being taken back. */
+export function goesBack({ phase }: Change): boolean {
+  return phase === 'stepsBack' || phase === 'hostsBack';
+}
+
+/** Whether a step waits for an approval. */
+export function needsApproval({ deletes, items }: FollowStep): boolean {
+  return deletes || items.some(({ startsEmpty }) => startsEmpty);
+}
+
+/** Whether a list names an object. */
+export function isAmong(list: readonly Named[] | undefined, { kind, name }: Named): boolean {
+  return list?.some((one) => one.kind === kind && one.name === name) === true;
+}
+
+/** The commits whose notes a user sees: the one on its way, and the last one that had some. */
+export function notedCommits({ change, noted }: Follow): { commit: string; notes: FollowNote[]; atMs?: number }[] {
+  const coming = change?.notes === undefined ? [] : [{ commit: change.commit, notes: change.notes }];
+  return noted === undefined || noted.commit === coming[0]?.commit ? coming : [...coming, noted];
+}
+
+/** The step that is applied next, forwards or back. */
+export function nextStepOf({ phase, steps, applied, undo }: Change): FollowStep | undefined {
+  if (phase === 'stepsBack') return undo.at(-1);
+  return phase === 'steps' ? steps[applied] : undefined;
+}
+
+/** The outcome of the branch's head, if that has failed or was refused, and nobody has asked for another try. */
+export function lastFailure({ head, change, outcomes }: Follow): Outcome | undefined {
+  const last = outcomes.at(-1);
+  const isFailure = last !== undefined && last.result !== 'deployed' && last.result !== 'replaced';
+  return isFailure && (change === undefined || change.catchesUp) && last.commit === head ? last : undefined;
+}

@@ -1,0 +1,36 @@
+/** Hardware in words. n3xctl and the page use this, so it loads no schemas. */
+
+import { roughSizeMib } from '../quantity.ts';
+import type { HostHardware } from './hardware.ts';
+
+/** The module in `nix/hardware` that suits a machine. n3x never applies it. */
+export function suggestedProfile({ model, cpu }: Pick<HostHardware, 'model' | 'cpu'>): string {
+  if (/\bOrin Nano\b/.test(model)) return 'jetson-orin-nano';
+  // The other processors of the same design too.
+  return /^Intel.*\bN(?:95|97|100|150|200|250|300|305|350|355)\b/.test(cpu) ? 'intel-n100' : 'generic';
+}
+
+/** A disk by its serial number. */
+export function diskText({ serial, model, sizeMib, uuid }: HostHardware['disks'][number]): string {
+  const about = [roughSizeMib(sizeMib), model, uuid && 'formatted'].filter(Boolean);
+  return `${serial || 'no serial number'} (${about.join(', ')})`;
+}
+
+/** All disks in one line. */
+export function disksText({ disks }: Pick<HostHardware, 'disks'>): string {
+  return disks.map(diskText).join(', ') || 'no disks';
+}
+
+/** The lines about the hardware of a host. */
+export function hardwareFields(hardware: HostHardware | undefined): (readonly [string, string])[] {
+  if (hardware === undefined) return [];
+  const { model, cpu, firmware, secureBoot, watchdog, macs } = hardware;
+  return [
+    ['Model', [model, cpu].filter(Boolean).join(', ')],
+    ['Firmware', `${firmware}${secureBoot ? ', with Secure Boot' : ''}`],
+    ['Watchdog', watchdog || 'none'],
+    ['MACs', macs.join(', ')],
+    ['Disks', disksText(hardware)],
+    ['Profile', `${suggestedProfile(hardware)} is suggested`],
+  ];
+}

@@ -1,0 +1,8 @@
+/** Why a host is of no use although the leader hears it. */
+import { z } from 'zod';
+import { since } from '../since.ts';
+
+/** `disk`: it cannot store the log. `link`: the log does not reach it. `load`: its n3xd gets too little processor time. */
+export const hostTroubleSchema = since(7, 'omit', z.enum(['disk', 'link', 'load']), ['load']);
+/** Why a host does not keep up with the log. */
+export type HostTrouble = z.infer<typeof hostTroubleSchema>;

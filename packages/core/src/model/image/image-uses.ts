@@ -1,0 +1,48 @@
+/** The images that VMs and sets still need. A volume that exists needs none. */
+
+import type { VmSet } from '../set/vm-set.ts';
+import { type Vm, type VmSpec, type Volume, vmVolumes } from '../vm/vm.ts';
+
+/** One place where a spec names an image. */
+export interface ImageUse {
+  readonly ref: string;
+  /** Absent for a CD-ROM. */
+  readonly volume?: Volume;
+}
+
+const NONE: readonly ImageUse[] = [];
+
+/** The CD-ROMs of a spec, and its volumes from images. `counts` chooses among those volumes. */
+export function specImages(
+  { source }: VmSpec,
+  counts: (volume: Volume) => boolean = ({ from }) => from === undefined,
+): readonly ImageUse[] {
+  if (source.kind !== 'inline' || source.boot === undefined) return NONE;
+  return [
+    ...source.volumes.flatMap((volume) => (volume.image && counts(volume) ? { ref: volume.image, volume } : [])),
+    ...source.boot.cdroms.flatMap((ref) => (ref === null ? [] : { ref })),
+  ];
+}
+
+/** The images that a VM needs for its next start on its host. */
+export function startImages(vm: Vm): readonly ImageUse[] {
+  return specImages(vm.spec, ({ name }) => vmVolumes(vm).some((one) => one.name === name && !one.created));
+}
+
+/** Whether a volume of the VM is yet to be made from an image. */
+export function awaitsImages(vm: Vm): boolean {
+  return startImages(vm).some(({ volume }) => volume !== undefined);
+}
+
+/** The images that a VM or set needs, now or later. A disposable VM gets new volumes on each host. */
+export function neededImages(user: Vm | VmSet): readonly ImageUse[] {
+  if (user.deleting) return NONE;
+  if (user.kind === 'vm') return user.spec.disposable === true ? specImages(user.spec, () => true) : startImages(user);
+  const revisions = user.revisions.filter(({ number }) => number === user.current || number === user.good);
+  return revisions.flatMap(({ template }) => specImages(template));
+}
+
+/** The uses that `before` lacks. */
+export function newUses(before: readonly ImageUse[], after: readonly ImageUse[]): ImageUse[] {
+  return after.filter(({ ref, volume }) => !before.some((one) => one.ref === ref && one.volume?.name === volume?.name));
+}

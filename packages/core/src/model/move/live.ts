@@ -1,0 +1,111 @@
+/** What the log knows of live migrations. docs/internals/decisions/live-migration.md has the protocol. */
+
+import { z } from 'zod';
+import { PACKED_MAX } from '../placement/cpu-names.ts';
+import { since } from '../since.ts';
+
+/** The file in a VM's state directory with further arguments for QEMU. Only a runner that reads it can move live. */
+export const START_ARGUMENTS = 'n3x.args';
+/** The `microvm.extraArgsScript` that prints that file. */
+export const START_ARGUMENTS_SCRIPT = `if [ -e ${START_ARGUMENTS} ]; then read -r words <${START_ARGUMENTS}; echo $words; fi`;
+/** The processor of a host without KVM. */
+export const EMULATED = 'emulated';
+
+/** Such a word may become an argument of QEMU on another host. */
+const wordSchema = z.string().regex(/^[A-Za-z0-9][\w.-]{0,47}$/);
+/** A set of such words; see `cpu-names.ts`. */
+const packedSchema = z
+  .string()
+  .max(PACKED_MAX)
+  .regex(/^[0-9a-f]{1,128}(?: [A-Za-z0-9][\w.-]{0,47})*$/);
+const namesSchema = since(7, 'omit', packedSchema.optional());
+
+/** The processor of a host. */
+export const processorSchema = z.strictObject({
+  /** Vendor, family, model and stepping, as in `GenuineIntel-6-190-0`, or {@link EMULATED}. */
+  id: wordSchema,
+  /** The CPU models that it can share with other hosts, the best first. Empty on a host without QEMU. */
+  models: z.array(wordSchema).max(32),
+  /** Its features that such a model may lack, mostly those against speculative attacks. */
+  flags: z.array(wordSchema).max(32).optional(),
+  /** All features that its QEMU can give a guest. Absent on a host without QEMU. */
+  features: namesSchema,
+  /** All models for which it lacks nothing. */
+  allModels: namesSchema,
+  /** Its enlightenments. Absent without KVM. */
+  hyperV: namesSchema,
+  /** The few features that it knows without QEMU. */
+  kernelFlags: namesSchema,
+});
+/** The processor of a host. */
+export type Processor = z.infer<typeof processorSchema>;
+
+/** What a guest has booted on, beside its runner. Each receiver repeats it. */
+export const bootStateSchema = z.strictObject({
+  /** The id of its first host's processor. */
+  processor: wordSchema,
+  /** Its CPU model. Absent: it sees that processor itself. */
+  cpu: wordSchema.optional(),
+  /** The features beyond that model. */
+  flags: processorSchema.shape.flags,
+  /** In place of `flags`, if its host knows all its features. Without a model, these are all that the guest has. */
+  features: namesSchema,
+  /** In place of `features` on a host without QEMU. */
+  kernelFlags: namesSchema,
+  /** Its enlightenments. Absent: its runner chooses them. */
+  hyperV: namesSchema,
+  /** Features that are turned off by name. */
+  without: namesSchema,
+  /** Set if it has a vsock device. */
+  vsock: since(7, 'omit', z.literal(true).optional()),
+  /** Its memory, where that differs from the runner's. */
+  memoryKib: z.int().min(1).optional(),
+});
+/** What a guest has booted on. */
+export type BootState = z.infer<typeof bootStateSchema>;
+
+/** `live`: the guest never stops. `cold`: it shuts down, and boots again. */
+export const moveModeSchema = z.enum(['live', 'cold']);
+
+/** What a user may ask of a move. Without a way, it is live where that is possible. */
+export const MOVE_WISHES = {
+  way: since(6, 'refuse', since(6, 'omit', moveModeSchema.optional(), ['cold']), ['live']),
+  /** Limits a live migration. */
+  mibPerSecond: since(6, 'omit', z.int().min(1).max(1_048_576).optional()),
+} as const;
+
+/** How far a live migration is. Both figures may grow while the guest writes. */
+export const liveProgressSchema = z.strictObject({
+  part: z.enum(['disks', 'memory']),
+  doneMib: z.int().min(0),
+  totalMib: z.int().min(0),
+});
+/** How far a live migration is. */
+export type LiveProgress = z.infer<typeof liveProgressSchema>;
+
+/** The part of a move that makes it live. */
+export const liveMigrationSchema = z.strictObject({
+  /** Set when it must not become a cold move. */
+  only: z.literal(true).optional(),
+  mibPerSecond: MOVE_WISHES.mibPerSecond,
+  progress: liveProgressSchema.optional(),
+});
+
+/** The last hand-over of a VM. It counts only while `epoch` matches the VM's assignment. */
+export const arrivalSchema = z.strictObject({
+  epoch: z.int().min(1),
+  /** `paused`: its new host has not reported yet. `lost`: its process has ended there, so it boots again. */
+  state: z.enum(['paused', 'resumed', 'lost']),
+  /** How long the guest stood still. Absent if n3xd restarted meanwhile. */
+  pauseMs: z.int().min(0).optional(),
+});
+
+interface MayArrive {
+  readonly arrival?: z.infer<typeof arrivalSchema> | undefined;
+  readonly assignment: { readonly epoch: number } | null;
+}
+
+/** Whether a VM was handed over, and its new host has not yet said that it goes on. */
+export function isArriving({ arrival, assignment }: MayArrive): boolean {
+  return arrival?.state === 'paused' && arrival.epoch === assignment?.epoch;
+}

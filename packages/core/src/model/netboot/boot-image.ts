@@ -1,0 +1,86 @@
+/** A kernel with its initrd, which boot servers send to machines: an installer, or the system of a netboot host. */
+
+import { z } from 'zod';
+import { macsSchema } from '../host/hardware.ts';
+import { flakeRefSchema, nameSchema, nixSystemSchema } from '../names.ts';
+import { systemPathSchema } from '../rollout/rollout-host.ts';
+
+/** The capability of a host with `netboot.interface`. */
+export const NETBOOT = 'netboot';
+/** The label that names the NixOS configuration of a host, unless a configuration has the host's name. */
+export const CLASS_LABEL = 'class';
+/** Maximum number of installers in a cluster. */
+export const INSTALLERS_MAX = 8;
+/** Longest time in ms for which unknown machines get an installer. */
+export const DISCOVERY_MS_MAX = 7 * 86_400_000;
+
+const sha256 = z.string().regex(/^[0-9a-f]{64}$/);
+
+/** A folder in the store with the files `kernel` and `initrd`. Its `image.json` has the other fields. */
+export const builtImageSchema = z.object({
+  path: systemPathSchema,
+  system: nixSystemSchema,
+  toplevel: systemPathSchema,
+  /** The kernel's command line. */
+  params: z.string().regex(/^[ -~]{0,2048}$/),
+  sha256: z.object({ kernel: sha256, initrd: sha256 }),
+});
+/** An image in the store of a boot server. */
+export type BuiltImage = z.infer<typeof builtImageSchema>;
+
+/** What a boot server says about an image. It serves the image if it has both `built` and `url`. */
+export const imageHolderSchema = z.strictObject({
+  hostId: z.int().min(1),
+  built: builtImageSchema.optional(),
+  url: z
+    .string()
+    .regex(/^http:\/\/[\d.]{7,15}:\d{1,5}$/)
+    .optional(),
+  problem: z.string().max(1024).optional(),
+});
+/** What a boot server says about an image. */
+export type ImageHolder = z.infer<typeof imageHolderSchema>;
+
+/** An image that all boot servers build. */
+export const bootImageSchema = z.strictObject({
+  kind: z.literal('bootimage'),
+  /** The configuration of an installer, or `system-HASH`. */
+  name: nameSchema,
+  createdAtMs: z.number(),
+  modifiedIndex: z.int(),
+  /** Index of the latest request to build it. */
+  askedIndex: z.int(),
+  /** With its revision. */
+  flake: flakeRefSchema,
+  /** The first of these that the flake has. */
+  configurations: z.array(z.string().max(63)).min(1).max(2),
+  /** For a netboot host: the system that it must boot. */
+  toplevel: systemPathSchema.optional(),
+  /** For an installer: the flake as the user named it, and the time for unknown machines. It begins after the first build. */
+  discovery: z.strictObject({ flake: flakeRefSchema, forMs: z.int(), untilMs: z.number().optional() }).optional(),
+  holders: z.array(imageHolderSchema),
+});
+/** An image that all boot servers build. */
+export type BootImage = z.infer<typeof bootImageSchema>;
+
+/** What boot servers send to a host that always boots from the network. */
+export const hostNetbootSchema = z.strictObject({
+  /** From its install. The MACs in its facts count too. */
+  macs: macsSchema,
+  /** Its default. */
+  toplevel: systemPathSchema,
+  /** The default before that. Its image stays, so that a finished rollout can be taken back. */
+  previous: systemPathSchema.optional(),
+  /** The host has asked for one boot of the new system, in the turn of a rollout with this token. */
+  trial: z.strictObject({ token: z.int(), isUsed: z.boolean() }).optional(),
+});
+
+/** The hash in a store path. */
+export function storeHashOf(path: string): string {
+  return path.slice('/nix/store/'.length).slice(0, 32);
+}
+
+/** The name of the image that boots a system. */
+export function bootImageName(toplevel: string): string {
+  return `system-${storeHashOf(toplevel)}`;
+}

@@ -1,0 +1,95 @@
+/** An install: the permission for one key to lay out the disks of its machine, and to join under one name. */
+
+import { z } from 'zod';
+import { macsSchema } from '../host/hardware.ts';
+import { hostRoleSchema } from '../host/host.ts';
+import { flakeRefSchema, nameSchema, nixSystemSchema } from '../names.ts';
+import { systemPathSchema } from '../rollout/rollout-host.ts';
+import { vmNameSchema } from '../vm/vm-name.ts';
+
+/** Maximum number of installs in a cluster. One ends when its host joins. */
+export const INSTALLS_MAX = 256;
+/** Time in ms after which a silent installer counts as gone. */
+export const INSTALLER_SILENCE_MS = 60_000;
+
+const diskName = z.string().regex(/^[a-z][\w-]{0,23}$/i, 'a disk of a layout has a name like "main"');
+const names = z.array(z.string().max(96)).max(64);
+const path = z
+  .string()
+  .max(256)
+  .regex(/^(?:\/(?!\.\.?(?:\/|$))[\w.@+-]+)+$/, 'write an absolute path, like /etc/ssh/ssh_host_ed25519_key');
+const atMost = (most: number) => (record: object) => Object.keys(record).length <= most;
+
+/** What an install must know of a configuration: `system.build.n3xLayout`, from `nix/provision/class.nix`. */
+export const diskLayoutSchema = z.object({
+  system: nixSystemSchema,
+  /** The kinds of firmware that can start it. */
+  firmware: z.array(z.enum(['bios', 'uefi', 'other'])).max(3),
+  netboots: z.boolean(),
+  dataDir: path,
+  /** The name that the configuration gives n3xd. */
+  name: z.string().max(63).nullable(),
+  /** The labels of the partitions, by disk. */
+  disks: z.record(diskName, names).refine(atMost(16), 'at most 16 disks'),
+  /** In the form that disks report. */
+  pools: names,
+  /** The mount points that lie on these disks. */
+  mounts: names,
+});
+/** What an install must know of a configuration. */
+export type DiskLayout = z.infer<typeof diskLayoutSchema>;
+
+/** The content of `system.build.n3xInstall`: the system, and disko's two scripts. */
+export const builtInstallSchema = z.object({
+  toplevel: systemPathSchema,
+  wipe: systemPathSchema,
+  mount: systemPathSchema,
+});
+/** What a boot server has built for an install. */
+export type BuiltInstall = z.infer<typeof builtInstallSchema>;
+
+/** What `host accept` decides. */
+export const installFields = {
+  name: nameSchema,
+  /** The key of the installer. It lasts one boot. */
+  peerId: z.string().min(1).max(128),
+  /** The boot server that builds the system, and talks to the installer. */
+  hostId: z.int().min(1),
+  /** With its revision. */
+  flake: flakeRefSchema,
+  class: nameSchema.optional(),
+  role: hostRoleSchema,
+  layout: diskLayoutSchema,
+  /** Serial numbers, by disk of the layout. Without any, the layout is only mounted. */
+  wipe: z.record(diskName, z.string().min(1).max(96)).refine(atMost(16), 'at most 16 disks'),
+  /** Names of secrets, by their path on the new host. */
+  files: z.record(path, vmNameSchema).refine(atMost(8), 'at most 8 files'),
+};
+
+export const installSchema = z.strictObject({
+  kind: z.literal('install'),
+  ...installFields,
+  macs: macsSchema,
+  createdAtMs: z.number(),
+  /** Index of its `accept`. */
+  createdIndex: z.int(),
+  modifiedIndex: z.int(),
+  /** No disk is touched before `writing`. `installed`: the machine reboots, and joins. */
+  step: z.enum(['building', 'ready', 'writing', 'installed', 'failed']),
+  /** Why it has failed. */
+  message: z.string().max(1200),
+  built: builtInstallSchema.optional(),
+  /** Set since `writing`. */
+  hasWritten: z.literal(true).optional(),
+});
+export type Install = z.infer<typeof installSchema>;
+
+/** Whether its installer has work left. */
+export function isInstalling({ step }: Install): boolean {
+  return step !== 'installed' && step !== 'failed';
+}
+
+/** The NixOS configurations for a host. It takes the first that its flake has. */
+export function configurationsOf(name: string, className: string | undefined): string[] {
+  return className ? [name, className] : [name];
+}

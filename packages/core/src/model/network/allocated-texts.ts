@@ -1,0 +1,33 @@
+/**
+ * Formats addresses for people. Separate from their schemas, so that programs that only print them need not load those.
+ */
+
+import type { Vm } from '../vm/vm.ts';
+import type { AllocatedAddress, FormerAddress } from './vm-address.ts';
+
+/** All addresses of a VM, in the order of its interfaces, IPv4 first. */
+export function allocatedTexts(addresses: readonly AllocatedAddress[] | undefined): string[] {
+  return (addresses ?? []).flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6].flatMap((ip) => ip?.address ?? []));
+}
+
+/** The addresses that belong to a VM, with those that it has given up and that are not released yet. */
+export function ownedAddresses({
+  allocation,
+  formerAddresses = [],
+}: Pick<Vm, 'allocation' | 'formerAddresses'>): FormerAddress[] {
+  const present = (allocation.addresses ?? []).flatMap((given) =>
+    allocatedTexts([given]).map((address) => ({ network: given.network, address })),
+  );
+  return [...present, ...formerAddresses];
+}
+
+/** The same as {@link allocatedTexts}, with the addresses that n3x has only seen. `interfaces` selects some of the VM's. */
+export function addressTexts(
+  { allocation, seenAddresses }: Pick<Vm, 'allocation' | 'seenAddresses'>,
+  interfaces = allocation.addresses ?? [],
+): string[] {
+  return interfaces.flatMap((given) => {
+    const { leased, claimed } = seenAddresses?.find(({ position }) => position === given.position) ?? {};
+    return [allocatedTexts([given]), leased ?? [], claimed === undefined ? [] : `${claimed} (claimed)`].flat();
+  });
+}

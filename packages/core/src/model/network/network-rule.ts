@@ -1,0 +1,91 @@
+/** Which guests of a network may open connections to which others, and to which machines outside. */
+import { z } from 'zod';
+import { labelsSchema, nameSchema } from '../names.ts';
+import { since } from '../since.ts';
+import type { Vm } from '../vm/vm.ts';
+import { projectOf, vmNameSchema } from '../vm/vm-name.ts';
+import { parseRange } from './ip.ts';
+
+/** Maximum number of rules of a network, and of ports of one rule. */
+export const RULES_MAX = 64;
+const PORTS_MAX = 16;
+
+/** VMs that fit all of this. Without anything: everybody, also machines outside the network. */
+export const guestSelectorSchema = z.strictObject({
+  vm: vmNameSchema.optional(),
+  project: nameSchema.optional(),
+  labels: labelsSchema.optional(),
+});
+/** VMs that fit all of this. */
+export type GuestSelector = z.infer<typeof guestSelectorSchema>;
+
+const portNumberSchema = z.int().min(1).max(65_535);
+/** Ports of the guest that is connected to. */
+export const rulePortsSchema = z
+  .strictObject({ protocol: z.enum(['tcp', 'udp']), first: portNumberSchema, last: portNumberSchema })
+  .refine(({ first, last }) => first <= last, 'write the lower port first, as in 8000-8080');
+
+/** Machines outside: `any`, `none`, `internet` for public IPv4 addresses, or an address, range or subnet. */
+const outsideSchema = z
+  .string()
+  .max(128)
+  .refine(
+    (text) => ['any', 'none', 'internet'].includes(text) || parseRange(text) !== undefined,
+    'outside is internet, any, none, an address or a subnet',
+  );
+
+export const networkRuleSchema = z
+  .strictObject({
+    from: guestSelectorSchema,
+    to: guestSelectorSchema,
+    /** In place of `to`. A VM that fits `from` of such rules reaches only those machines outside that they name. */
+    outside: since(6, 'refuse', outsideSchema.optional()),
+    /** Absent: everything. */
+    ports: z.array(rulePortsSchema).min(1).max(PORTS_MAX).optional(),
+  })
+  .refine(
+    ({ to, outside }) => outside === undefined || isEverybody(to),
+    'a rule leads to VMs or outside: make two rules',
+  );
+export type NetworkRule = z.infer<typeof networkRuleSchema>;
+
+export const networkRulesSchema = z.array(networkRuleSchema).max(RULES_MAX);
+
+/** Whether this means everybody. */
+export function isEverybody({ vm, project, labels }: GuestSelector): boolean {
+  return vm === undefined && project === undefined && Object.keys(labels ?? {}).length === 0;
+}
+
+/** Whether the rule lets everybody open every connection to the VMs. */
+export function opensAll({ from, to, outside, ports }: NetworkRule): boolean {
+  return isEverybody(from) && isEverybody(to) && outside === undefined && ports === undefined;
+}
+
+/** Whether a VM fits. */
+export function fits({ name, spec }: Pick<Vm, 'name' | 'spec'>, { vm, project, labels = {} }: GuestSelector): boolean {
+  if ((vm !== undefined && vm !== name) || (project !== undefined && project !== projectOf(name))) return false;
+  return Object.entries(labels).every(([key, value]) => spec.labels[key] === value);
+}
+
+/** A selector as users write it, one word per condition. */
+export function selectorWords({ vm, project, labels = {} }: GuestSelector): string[] {
+  const words = [
+    ...(vm === undefined ? [] : [`vm:${vm}`]),
+    ...(project === undefined ? [] : [`project:${project}`]),
+    ...Object.entries(labels)
+      .map(([key, value]) => `label:${key}=${value}`)
+      .sort(),
+  ];
+  return words.length === 0 ? ['any'] : words;
+}
+
+/** A rule as users write it. The order of its labels and ports makes no difference. */
+export function ruleText({ from, to, outside, ports = [] }: NetworkRule): string {
+  return [
+    ...selectorWords(from).map((word) => `from=${word}`),
+    ...(outside === undefined ? selectorWords(to) : [`outside:${outside}`]).map((word) => `to=${word}`),
+    ...ports
+      .map(({ protocol, first, last }) => `port=${first === last ? first : `${first}-${last}`}/${protocol}`)
+      .sort(),
+  ].join(' ');
+}

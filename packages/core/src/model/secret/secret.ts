@@ -1,0 +1,99 @@
+/** Secrets. The state holds each value encrypted with its own data key, and that key wrapped for each reader. */
+import { z } from 'zod';
+import { nameSchema } from '../names.ts';
+import { since } from '../since.ts';
+import { vmNameSchema } from '../vm/vm-name.ts';
+import { SECRET_BYTES_MAX, VM_SECRETS_MAX } from './secret-limits.ts';
+
+/** Stands for the recovery key, or for the key of a backup target, in the place of a host id. */
+export const RECOVERY = 0;
+/** Maximum number of seal keys that a host holds at the same time. */
+export const SEAL_KEYS_MAX = 4;
+/** Maximum number of removed hosts that a secret names. */
+export const EXPOSED_BY_MAX = 16;
+
+/** Maximum number of hosts that get a secret by name. */
+export const SECRET_HOSTS_MAX = 256;
+
+/** The public half of an X25519 key of age (https://age-encryption.org/v1). */
+export const recipientSchema = z
+  .string()
+  .regex(/^age1[02-9ac-hj-np-z]{58}$/, 'an age recipient starts with age1 and has 62 characters');
+
+/** The recipients of a host's seal keys, newest first. */
+export const sealKeysSchema = z.array(recipientSchema).min(1).max(SEAL_KEYS_MAX);
+
+/** A data key that only one reader can open. */
+export const wrapSchema = z.strictObject({
+  hostId: z.int().min(RECOVERY),
+  /** The backup target whose key opens it. */
+  target: since(7, 'refuse', nameSchema.optional()),
+  recipient: recipientSchema,
+  /** An age file, in base64. */
+  key: z.string().max(512),
+});
+/** A data key that only one reader can open. */
+export type Wrap = z.infer<typeof wrapSchema>;
+
+/** Tells the readers of one secret apart. */
+export function readerOf({ hostId, target }: Pick<Wrap, 'hostId' | 'target'>): string | number {
+  return target ?? hostId;
+}
+
+/** An encrypted value. */
+export const sealedSchema = z.strictObject({
+  /** The cluster's id at the time of the encryption. A recovery gives the cluster another one. */
+  clusterId: z.string().length(32),
+  /** Nonce, ciphertext and tag, in base64. */
+  data: z.string().max(Math.ceil((SECRET_BYTES_MAX + 28) / 3) * 4),
+});
+
+/** What running VMs do about a new version. With `none` they get it at their next start. */
+export const followSchema = z.enum(['restart', 'none']);
+
+/** Hosts that get a secret as a file, by name. */
+export const secretHostsSchema = z.union([z.literal('all'), z.array(nameSchema).max(SECRET_HOSTS_MAX)]);
+
+/** The secrets of a VM. The names have no project, so a VM cannot name a secret of another one. */
+export const vmSecretsSchema = z
+  .array(
+    z
+      .string()
+      .regex(/^[^.]*$/, 'a VM can only use secrets of its project: leave the project out')
+      .pipe(nameSchema),
+  )
+  .min(1)
+  .max(VM_SECRETS_MAX)
+  .refine((names) => new Set(names).size === names.length, 'a secret is named twice');
+
+/** A secret. Only its newest version is kept. */
+export const secretSchema = z.strictObject({
+  kind: z.literal('secret'),
+  name: vmNameSchema,
+  version: z.int().min(1),
+  createdAtMs: z.number(),
+  /** When this version was set. */
+  setAtMs: z.number(),
+  modifiedIndex: z.int(),
+  /** Index of the last change by a user. Wraps do not change it. */
+  changedIndex: z.int(),
+  /** Index at which this version was set. Unlike the version, it is not used again after a deletion. */
+  valueIndex: z.int(),
+  follow: followSchema,
+  hosts: secretHostsSchema,
+  /** Names that went from `hosts` with their hosts, until a user decides about them. */
+  droppedHosts: z.array(nameSchema).max(SECRET_HOSTS_MAX).optional(),
+  sealed: sealedSchema,
+  /** At most one per reader. */
+  wraps: z.array(wrapSchema),
+  /** Members that ever had a wrap of this version. */
+  toldHostIds: z.array(z.int()),
+  /** Former members that had a wrap of this version. */
+  exposedBy: z.array(nameSchema).max(EXPOSED_BY_MAX),
+});
+export type Secret = z.infer<typeof secretSchema>;
+
+/** Whether a host gets the secret as a file. */
+export function isForHost({ hosts }: Pick<Secret, 'hosts'>, host: string): boolean {
+  return hosts === 'all' || hosts.includes(host);
+}

@@ -1,0 +1,84 @@
+/**
+ * Records the inputs and the result of a build, so that other hosts run the same build even after the flake has moved
+ * on.
+ */
+import { z } from 'zod';
+import { flakeRefSchema } from '../names.ts';
+import { since } from '../since.ts';
+import { machineTypeSchema } from './boot.ts';
+
+/** Maximum number of flake references of one VM: its modules, nixpkgs and microvm.nix. */
+export const PINS_MAX = 18;
+
+/** The sources that every inline VM needs. */
+export const SOURCE_ROLES = ['nixpkgs', 'microvm'] as const;
+/** One of the sources that every inline VM needs. */
+export type SourceRole = (typeof SOURCE_ROLES)[number];
+
+/** The confined host that has reported something for which no server vouches; see `machine/vm/vouching.ts`. */
+export const agentIdSchema = since(6, 'omit', z.int().min(1).optional());
+
+/** A flake reference and what it resolved to. */
+export const pinSchema = z.strictObject({
+  /** As written in the VM's spec or the host's configuration. */
+  ref: flakeRefSchema,
+  /**
+   * The reference with its revision or hash. Absent for sources that exist only in the Nix store, such as a dirty Git
+   * tree.
+   */
+  locked: flakeRefSchema.optional(),
+  /** The copy in the Nix store: a `path:` reference with its hash. */
+  stored: flakeRefSchema.optional(),
+  /** The default that it stands for. Absent if the VM's spec names the reference. */
+  role: since(6, 'omit', z.enum(SOURCE_ROLES).optional()),
+  agentId: agentIdSchema,
+});
+/** A flake reference and what it resolved to. */
+export type Pin = z.infer<typeof pinSchema>;
+
+/** NixOS's `system.stateVersion`: the release whose formats of data a guest keeps. */
+export const stateVersionSchema = z.string().regex(/^\d{1,4}\.\d{1,2}$/);
+
+const fields = {
+  /** Store path of the runner. */
+  runner: z.string().max(512),
+  pins: z.array(pinSchema).max(PINS_MAX),
+  /** Of a guest that n3x describes. Its later builds keep it. */
+  stateVersion: since(6, 'omit', stateVersionSchema.optional()),
+  /** Of an image-based VM. Its later builds keep it. */
+  machineType: since(6, 'omit', machineTypeSchema.optional()),
+  /** Hash of the flake of its template, if it was made from one. VMs with the same hash can use that template. */
+  template: since(
+    6,
+    'omit',
+    z
+      .string()
+      .regex(/^[0-9a-f]{32}$/)
+      .optional(),
+  ),
+} as const;
+
+/** A runner and the inputs it was built from. */
+export const builtSchema = z.strictObject(fields);
+/** A runner and the inputs it was built from. */
+export type Built = z.infer<typeof builtSchema>;
+
+/** The same, with the VM's build that it belongs to. */
+export const knownBuildSchema = z.strictObject({
+  ...fields,
+  /** Generation of the VM that requested the build. */
+  generation: z.int().min(1),
+  /** How often the same source had been rebuilt by then. */
+  rebuilds: z.int().min(0),
+  agentId: agentIdSchema,
+});
+/** A build of a VM and the inputs it was made from. */
+export type KnownBuild = z.infer<typeof knownBuildSchema>;
+
+/** The sources for a build on a confined host. The servers choose them. */
+export const lookupSchema = z.strictObject({
+  /** Of the VM. After a failed build, any change makes the host ask again. */
+  generation: z.int().min(1),
+  /** Absent until the leader has looked. The host looks up the rest itself. */
+  pins: z.array(pinSchema).max(PINS_MAX).optional(),
+});

@@ -1,0 +1,56 @@
+/** Takes the settings that two VMs cannot share out of the fields of a clone. */
+import { SET_LABEL } from '../../set/vm-set.ts';
+import type { Forward, Interface, Volume } from '../vm-source.ts';
+import type { Cloned } from './field.ts';
+
+/** A clone gets copies, so it names no existing volume. */
+export function clonedVolumes(volumes: Volume[]): Cloned<Volume[]> {
+  return { value: volumes.map(({ from: _, ...one }) => one), leftOut: [] };
+}
+
+/** In the mode `passthru`, a guest has a link of the host to itself. */
+function ownLink(one: Interface): string | undefined {
+  return one.type === 'macvtap' && one.mode === 'passthru' ? one.link : undefined;
+}
+
+function fixedAddresses(one: Interface): string[] {
+  return one.type === 'user' ? [] : [one.ipv4, one.ipv6].filter((address) => address !== undefined);
+}
+
+function withoutAddresses({ mac: _, ...one }: Interface): Interface {
+  if (one.type === 'user') return one;
+  const { ipv4: _4, ipv6: _6, ...rest } = one;
+  return rest;
+}
+
+/** Without chosen MACs, fixed addresses and whole links of the host. */
+export function clonedInterfaces(interfaces: Interface[]): Cloned<Interface[]> {
+  return {
+    value: interfaces.filter((one) => ownLink(one) === undefined).map(withoutAddresses),
+    leftOut: [
+      ...interfaces.flatMap(({ mac }) => mac ?? []).map((mac) => `the MAC ${mac}`),
+      ...interfaces.flatMap(fixedAddresses).map((address) => `the address ${address}`),
+      ...interfaces.flatMap((one) => ownLink(one) ?? []).map((link) => `the link ${link}`),
+    ],
+  };
+}
+
+/** The cluster chooses other host ports. */
+export function clonedForwards(forwards: Forward[]): Cloned<Forward[]> {
+  const leftOut: string[] = [];
+  for (const { hostPort, clusterPort } of forwards) {
+    if (hostPort !== undefined) leftOut.push(`the host port ${hostPort}`);
+    if (clusterPort !== undefined) leftOut.push(`port ${clusterPort} of the cluster's virtual IP`);
+  }
+  return { value: forwards.map(({ protocol, guestPort }) => ({ protocol, guestPort })), leftOut };
+}
+
+/** The clone of a member belongs to no set. */
+export function clonedLabels({ [SET_LABEL]: set, ...value }: Record<string, string>): Cloned<Record<string, string>> {
+  return { value, leftOut: set === undefined ? [] : [`the place in the set ${set}`] };
+}
+
+/** For a field that a clone does not get at all. `noun` comes before each of its values. */
+export function leftOutAs(noun: string): (value: string | string[] | undefined) => Cloned<undefined> {
+  return (value = []) => ({ value: undefined, leftOut: [value].flat().map((one) => `${noun} ${one}`) });
+}

@@ -1,0 +1,142 @@
+/** What a row of the table says about a field of a VM's spec, and how it reaches that field's value. */
+
+import type { Note } from '../../note.ts';
+import type { Approved } from '../../project/project.ts';
+import type { VmSpec } from '../vm.ts';
+
+/**
+ * How a new value reaches a running guest.
+ *
+ * - `immediate`: the cluster or the host uses it, without a restart.
+ * - `agent`: through the guest agent, or else at the next start.
+ * - `build`: a new build. The guest restarts if the runner differs.
+ * - `system`: the same, but it may change only the guest's NixOS system. Then a guest can switch in place.
+ * - `start`: a new build and a restart, even if the runner is the same.
+ * - a note: a guest that has booted gets it in part or never. The note tells the user.
+ */
+export type Change = 'immediate' | 'agent' | 'build' | 'system' | 'start' | Note;
+
+/** The settings that rule a live migration out. The first of a VM is named. */
+export const SPEC_OBSTACLES = ['hypervisor', 'architecture', 'device', 'userNetwork', 'routedTap'] as const;
+/** One of them. */
+export type SpecObstacle = (typeof SPEC_OBSTACLES)[number];
+
+/** A project, and what its members may use. */
+export interface Approvals {
+  readonly project: string;
+  readonly approved: Approved | undefined;
+}
+
+/** What a clone gets, and a few words for each setting that only its source can have. */
+export interface Cloned<Value> {
+  readonly value: Value;
+  readonly leftOut: readonly string[];
+}
+
+/** The decisions about one field. They also cover its parts, such as each volume's pool. */
+export interface Row<Value> {
+  readonly change: Change | ((spec: VmSpec) => Change);
+  /** Set if a new value must suit the build. So it waits while a new build waits for the next start. */
+  readonly suitsBuild?: true;
+  readonly clone: 'kept' | ((value: Value) => Cloned<Value>);
+  /** Whether the VM keeps its present value when it goes back to the `earlier` spec. */
+  readonly rollback: 'restored' | 'kept' | ((earlier: VmSpec) => boolean);
+  /** Its value in the test of a backup, which has no network and must not affect other VMs. */
+  readonly test: 'kept' | ((value: Value) => Value);
+  readonly blocksLiveMigration: false | ((value: Value) => SpecObstacle | undefined);
+  /** A sentence for each way in which it reaches beyond the VM: into its host, or into other projects. */
+  readonly privileged: false | ((value: Value, approvals: Approvals, spec: VmSpec) => Iterable<string>);
+  /** Whether a support bundle also removes its text from logs and messages. */
+  readonly isPrivate: boolean;
+  /** A value that means the same as none. */
+  readonly absent?: Value;
+}
+
+/** A row for each field of an object, optional fields included. */
+export type Rows<Part, Key extends keyof Part = keyof Part> = { readonly [One in Key & string]: Row<Part[One]> };
+
+/** An object within a spec. */
+export interface SpecPart<Part> {
+  readonly path: readonly string[];
+  /** Undefined if the spec has no such object. */
+  read(spec: VmSpec): Part | undefined;
+  write(spec: VmSpec, part: Part): VmSpec;
+}
+
+/** A row, applied to whole specs. */
+export interface VmField {
+  readonly path: readonly string[];
+  readonly isPrivate: boolean;
+  readonly suitsBuild: boolean;
+  readonly mayBlockLiveMigration: boolean;
+  readonly mayBePrivileged: boolean;
+  valueIn(spec: VmSpec): unknown;
+  changeIn(spec: VmSpec): Change;
+  cloned(spec: VmSpec): Cloned<VmSpec>;
+  /** `spec` with the value that `other` has. */
+  takenFrom(other: VmSpec, spec: VmSpec): VmSpec;
+  rolledBack(earlier: VmSpec, present: VmSpec): VmSpec;
+  tested(spec: VmSpec): VmSpec;
+  obstacleIn(spec: VmSpec): SpecObstacle | undefined;
+  privilegesIn(spec: VmSpec, approvals: Approvals): Iterable<string>;
+}
+
+function fieldOf<Part extends object, Key extends keyof Part & string>(
+  { path, read, write }: SpecPart<Part>,
+  key: Key,
+  { change, suitsBuild, clone, rollback, test, blocksLiveMigration, privileged, isPrivate, absent }: Row<Part[Key]>,
+): VmField {
+  const withValue = (spec: VmSpec, part: Part, value: Part[Key]): VmSpec => {
+    const changed = { ...part, [key]: value };
+    if (value === undefined) Reflect.deleteProperty(changed, key);
+    return write(spec, changed);
+  };
+  const takenFrom = (other: VmSpec, spec: VmSpec): VmSpec => {
+    const part = read(spec);
+    const given = read(other);
+    return part === undefined || given === undefined ? spec : withValue(spec, part, given[key]);
+  };
+  return {
+    path: [...path, key],
+    isPrivate,
+    suitsBuild: suitsBuild === true,
+    mayBlockLiveMigration: blocksLiveMigration !== false,
+    mayBePrivileged: privileged !== false,
+    valueIn: (spec) => read(spec)?.[key] ?? absent,
+    changeIn: (spec) => (typeof change === 'function' ? change(spec) : change),
+    cloned(spec) {
+      const part = read(spec);
+      if (part === undefined || clone === 'kept') return { value: spec, leftOut: [] };
+      const { value, leftOut } = clone(part[key]);
+      return { value: withValue(spec, part, value), leftOut };
+    },
+    takenFrom,
+    rolledBack(earlier, present) {
+      if (rollback === 'restored' || (rollback !== 'kept' && !rollback(earlier))) return earlier;
+      return takenFrom(present, earlier);
+    },
+    tested(spec) {
+      const part = read(spec);
+      return part === undefined || test === 'kept' ? spec : withValue(spec, part, test(part[key]));
+    },
+    obstacleIn(spec) {
+      const part = read(spec);
+      return part === undefined || blocksLiveMigration === false ? undefined : blocksLiveMigration(part[key]);
+    },
+    privilegesIn(spec, approvals) {
+      const part = read(spec);
+      return part === undefined || privileged === false ? [] : privileged(part[key], approvals, spec);
+    },
+  };
+}
+
+/** The fields of one object within a spec, in the order of their rows. */
+export function fieldsOf<Part extends object, Key extends keyof Part>(
+  rows: Rows<Part, Key>,
+  part: SpecPart<Part>,
+): VmField[] {
+  const fields: VmField[] = [];
+  let key: Key & string;
+  for (key in rows) fields.push(fieldOf(part, key, rows[key]));
+  return fields;
+}

@@ -1,0 +1,44 @@
+/** Which interfaces of Hyper-V a guest gets ("Hyper-V Enlightenments" in QEMU's manual). */
+
+import type { Processor } from '../move/live.ts';
+import { CPU_FEATURES, ENLIGHTENMENTS, namesIn } from '../placement/cpu-names.ts';
+
+/** Windows gets these wherever there is KVM. They need nothing of the processor. */
+export const BASIC_HYPER_V = namesIn('hv-relaxed hv-vapic hv-spinlocks hv-time hv-vpindex hv-synic hv-stimer');
+
+const FURTHER = namesIn('hv-ipi hv-runtime hv-tlbflush hv-tlbflush-ext hv-frequencies hv-stimer-direct hv-xmm-input');
+
+/** QEMU does not start if an enlightenment lacks its prerequisites. */
+const NEEDS: ReadonlyMap<string, readonly string[]> = new Map([
+  ['hv-synic', ['hv-vpindex']],
+  ['hv-stimer', ['hv-synic', 'hv-time']],
+  ['hv-stimer-direct', ['hv-stimer']],
+  ['hv-ipi', ['hv-vpindex']],
+  ['hv-tlbflush', ['hv-vpindex']],
+  ['hv-tlbflush-ext', ['hv-tlbflush']],
+  ['hv-tlbflush-direct', ['hv-vapic']],
+  ['hv-evmcs', ['hv-vapic']],
+]);
+
+/** Whether a flag is one of Hyper-V. */
+export function isEnlightenment(flag: string): boolean {
+  return flag.startsWith('hv-');
+}
+
+/** A flag, and all enlightenments that it needs. */
+export function withNeeds(flag: string): string[] {
+  return [flag, ...(NEEDS.get(flag) ?? []).flatMap(withNeeds)];
+}
+
+/** What Windows should also get from hardware revision 2 on, if its CPU has these features. */
+export function furtherHyperV(features: ReadonlySet<string>): readonly string[] {
+  // That one speeds up Hyper-V inside the guest, and exists only for Intel's virtualization.
+  return features.has('vmx') ? [...FURTHER, 'hv-evmcs'] : FURTHER;
+}
+
+/** The enlightenments that the KVM or the QEMU of a host lacks. Empty if the host has not asked them. */
+export function missingHyperV(processor: Processor | undefined): string[] {
+  if (processor?.hyperV === undefined) return [];
+  const offered = ENLIGHTENMENTS.unpack(processor.hyperV);
+  return furtherHyperV(CPU_FEATURES.unpack(processor.features)).filter((flag) => !offered.has(flag));
+}

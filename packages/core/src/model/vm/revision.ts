@@ -1,0 +1,114 @@
+/** Which build a VM should run, and whether that build has proved itself. */
+
+import { z } from 'zod';
+import { attributeSchema } from '../names.ts';
+import { since } from '../since.ts';
+import { dataPlacesSchema } from '../volume/data-place.ts';
+import { agentIdSchema, knownBuildSchema } from './built.ts';
+import { FAILED_UNITS_MAX, UNIT_NAME } from './console-signs.ts';
+
+/** How many past revisions are kept of one VM, and of one set. */
+export const REVISIONS_MAX = 5;
+
+/** Maximum number of taps of a guest that matter. */
+const TAPS_MAX = 8;
+/** A tap of a guest, as its configuration has it. */
+export const evaluatedTapSchema = z.strictObject({
+  name: z.string().regex(/^(?!n3-)[\w.-]{1,15}$/),
+  mac: z.string().regex(/^[0-9a-f][02468ace](?::[0-9a-f]{2}){5}$/),
+});
+/** A tap of a guest, as its configuration has it. */
+export type EvaluatedTap = z.infer<typeof evaluatedTapSchema>;
+
+/** Maximum number of static addresses that are recorded for a guest. */
+export const STATIC_ADDRESSES_MAX = 4;
+/** What a user's flake decides about its guest, and n3x decides for a generated one. */
+export const evaluatedGuestSchema = z.strictObject({
+  /** Set for an entry of a host's `microvm.vms`: the attribute that names both. */
+  attribute: attributeSchema.optional(),
+  vsockCid: z.int().optional(),
+  /** Static addresses, without their prefix lengths. */
+  addresses: z.array(z.string().max(45)).max(STATIC_ADDRESSES_MAX).optional(),
+});
+/** What a user's flake decides about its guest. */
+export type EvaluatedGuest = z.infer<typeof evaluatedGuestSchema>;
+
+/** Resources, as evaluated from a configuration. They are copied from the VM's status, so this must take all its fields. */
+export const evaluatedSchema = z.strictObject({
+  vcpu: z.int(),
+  memoryMib: z.int(),
+  /** Number of volumes and host directories that it keeps data in. Absent when this was not evaluated. */
+  disks: z.int().min(0).optional(),
+  /** Where its own Nix code keeps data. Absent when this was not evaluated. */
+  places: since(8, 'omit', dataPlacesSchema.optional()),
+  /** In the order of its interfaces. Absent when there are none, or when this was not evaluated. */
+  taps: since(3, 'omit', z.array(evaluatedTapSchema).max(TAPS_MAX).optional()),
+  /** Absent when it would be empty. */
+  guest: since(8, 'omit', evaluatedGuestSchema.optional()),
+});
+/** Resources, as evaluated from a configuration. */
+export type Evaluated = z.infer<typeof evaluatedSchema>;
+
+/**
+ * `pending`: the guest has not been ready yet. `failed`: it was not ready in time, and there was no build to return to.
+ */
+export const revisionStateSchema = z.enum(['pending', 'ready', 'failed']);
+
+/** The names of a guest's failed systemd units. */
+export const failedUnitsSchema = z.array(z.string().regex(UNIT_NAME)).max(FAILED_UNITS_MAX);
+
+/** The build that a VM should run. Absent while a VM has its first build. */
+export const revisionSchema = z.strictObject({
+  /** Generation of the VM that requested it. */
+  generation: z.int().min(1),
+  /** Raft index of the request. */
+  index: z.int().min(1),
+  /** Wall clock of the request, ms since 1970; for display. */
+  atMs: z.number(),
+  state: revisionStateSchema,
+  /** How often a rebuild of the same source was requested; 0 when absent. */
+  rebuilds: z.int().min(1).optional(),
+  /** Generation of the past revision that this one restores. */
+  restores: z.int().min(1).optional(),
+  /**
+   * Store path of its runner. Known from the start for a restored build, for others once they have proved themselves.
+   */
+  runner: z.string().max(512).optional(),
+  /** Who has reported that runner. */
+  agentId: agentIdSchema,
+  /** Resources that this runner needs. */
+  evaluated: evaluatedSchema.optional(),
+  /** Inputs of the restored build. */
+  built: knownBuildSchema.optional(),
+  /** Resources of the previous build. Its process may still run until this revision has proved itself. */
+  held: evaluatedSchema.optional(),
+  /** Set while it is not built, and the VM has no process. The evaluation in the status is then of an earlier build. */
+  isCold: z.literal(true).optional(),
+  /** Set if it only adds these volumes, by uid, to a running VM. A process of `runner` goes on without a restart. */
+  live: z.strictObject({ runner: z.string().max(512), volumes: z.array(z.string().max(32)).max(16) }).optional(),
+  /** The units that had failed before this update, and do not count against it. Absent if the guest did not tell. */
+  failedUnitsBefore: failedUnitsSchema.optional(),
+  /** Reason of the failure, in one line. */
+  message: z.string().max(1024).optional(),
+});
+/** The build that a VM should run. */
+export type Revision = z.infer<typeof revisionSchema>;
+
+/** How a past revision ended. `replaced`: a newer one was requested before its guest was ready. */
+export const revisionOutcomeSchema = z.enum(['ready', 'failed', 'replaced']);
+
+/** Fields of a past revision, except the spec. */
+export const pastRevisionFields = {
+  generation: z.int().min(1),
+  atMs: z.number(),
+  outcome: revisionOutcomeSchema,
+  rebuilds: z.int().min(1).optional(),
+  restores: z.int().min(1).optional(),
+  runner: z.string().max(512).optional(),
+  agentId: agentIdSchema,
+  evaluated: evaluatedSchema.optional(),
+  built: knownBuildSchema.optional(),
+  message: z.string().max(1024).optional(),
+  /** Template revision of the VM set that it was made from. */
+  template: z.int().min(1).optional(),
+} as const;

@@ -1,0 +1,36 @@
+/** Rules of a spec that need no cluster. The state machine and the check of a flake both ask here. */
+
+import { hasOwnCode } from '../volume/vm-data.ts';
+import { isFenced, type VmSpec } from './vm.ts';
+
+/** Why a VM cannot have its limit for lost data. */
+export function maxLossProblem(name: string, spec: VmSpec, mayHaveVolumes = true): string | undefined {
+  if (spec.maxLossSeconds === undefined || (isFenced(spec) && mayHaveVolumes && spec.disposable !== true))
+    return undefined;
+  return `VM ${name} has a limit for lost data, which needs --failover restart and volumes that n3x manages and keeps`;
+}
+
+/** Why a VM cannot have its forwards: as a sentence, and as the issue of that field. */
+export function forwardProblem(name: string, { source }: VmSpec): { message: string; issue: string } | undefined {
+  const ports = (source.kind === 'inline' ? source.forwards : []).flatMap(({ protocol, hostPort }) =>
+    hostPort === undefined ? [] : `${protocol}/${hostPort}`,
+  );
+  const twice = ports.find((port, at) => ports.indexOf(port) < at);
+  if (twice === undefined) return undefined;
+  const issue = `host port ${twice} twice`;
+  return { message: `VM ${name} forwards ${issue}: give each forward its own`, issue };
+}
+
+/** The refusal of settings for a volume that a VM lacks. */
+export function unknownVolumeText(spec: VmSpec, volume: string): string {
+  const later = hasOwnCode(spec)
+    ? ". A volume of the guest's own configuration takes settings after its first start"
+    : '';
+  return `there are settings for a volume ${volume}, which the VM lacks: correct the name${later}`;
+}
+
+/** For settings of a VM's size that its own configuration overrides. */
+export function sizeFromFlakeText(settings: readonly string[]): string {
+  const options = settings.map((one) => (one === 'memory' ? 'microvm.mem' : `microvm.${one}`));
+  return `the guest's own configuration decides its ${settings.join(' and ')}, and this value only reserves room until the first build: set ${options.join(' and ')} there`;
+}

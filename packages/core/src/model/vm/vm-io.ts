@@ -1,0 +1,35 @@
+/** How a host serves the disks and network cards of a QEMU guest. The guest cannot see this, so each start decides again. */
+import { z } from 'zod';
+import { since } from '../since.ts';
+import { DISK_CACHES, DISK_RATE_MAX, FIRST_HARDWARE, NEWEST_HARDWARE, PANIC_HARDWARE } from './hardware-revision.ts';
+
+/** A revision of the virtual hardware. */
+export const hardwareRevisionSchema = since(
+  8,
+  'refuse',
+  since(7, 'refuse', z.int().min(FIRST_HARDWARE).max(NEWEST_HARDWARE)),
+  (revision) => revision >= PANIC_HARDWARE,
+);
+
+/** The settings for all volumes of a VM. A change restarts it. */
+export const diskSettingFields = {
+  /** Default: `none`. */
+  diskCache: since(7, 'refuse', z.enum(DISK_CACHES)).optional(),
+  /** Limits the reads and writes of all its volumes together. */
+  diskMibPerSecond: since(7, 'refuse', z.int().min(1).max(DISK_RATE_MAX)).optional(),
+  diskIops: since(7, 'refuse', z.int().min(1).max(10_000_000)).optional(),
+};
+/** The settings for all volumes of a VM. */
+export type DiskSettings = z.infer<z.ZodObject<typeof diskSettingFields>>;
+
+/** Maximum number of fallbacks that a host reports of one VM. */
+export const FALLBACKS_MAX = 8;
+
+/** What a process was started with. */
+export const vmIoSchema = z.strictObject({
+  uses: z.array(z.enum(['direct-io', 'io_uring', 'iothread', 'vhost-net'])).max(4),
+  /** What its host lacks, with the way out. One line each. */
+  fallbacks: z.array(z.string().max(320)).max(FALLBACKS_MAX),
+});
+/** What a process was started with. */
+export type VmIo = z.infer<typeof vmIoSchema>;

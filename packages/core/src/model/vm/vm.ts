@@ -1,0 +1,538 @@
+/** A virtual machine: what the user requested (`spec`), what the cluster decided and what its host observed. */
+
+import { z } from 'zod';
+import { backupIdSchema, vmBackupsSchema } from '../backup/vm-backups.ts';
+import { collectionMarkSchema } from '../collection/collection.ts';
+import { arrivalSchema, bootStateSchema } from '../move/live.ts';
+import { moveFailureSchema, movingSchema } from '../move/move.ts';
+import { annotationsSchema, labelsSchema, nameSchema } from '../names.ts';
+import {
+  allocatedAddressSchema,
+  FORMER_ADDRESSES_MAX,
+  formerAddressSchema,
+  seenAddressSchema,
+} from '../network/vm-address.ts';
+import { decisionSchema } from '../placement/decision.ts';
+import { placementSchema } from '../placement/placement.ts';
+import { vmSecretsSchema } from '../secret/secret.ts';
+import { since } from '../since.ts';
+import { standbyHostsSchema } from '../standby/standby.ts';
+import { AFTER_MAX } from '../start-order/start-order.ts';
+import { REMOVED_KEYS_MAX } from '../user/ssh-key.ts';
+import { dataPlaceSchema, PLACES_MAX, placePathSchema } from '../volume/data-place.ts';
+import { foundVolumesSchema } from '../volume/found-volumes.ts';
+import { maxLossSecondsSchema, replicationSchema } from '../volume/protection.ts';
+import { snapshotIdSchema, vmVolumeSchema, volumeTransferSchema, volumeUidSchema } from '../volume/volume.ts';
+import { bootIdentitySchema } from './boot.ts';
+import { agentIdSchema, knownBuildSchema, lookupSchema, PINS_MAX, pinSchema, stateVersionSchema } from './built.ts';
+import { DEFAULT_READINESS, haltSchema, healthSchema, type Probe, probeSchema, restartSchema } from './health.ts';
+import { killedSchema } from './killed.ts';
+import { evaluatedSchema, failedUnitsSchema, pastRevisionFields, REVISIONS_MAX, revisionSchema } from './revision.ts';
+import { hardwareRevisionSchema, vmIoSchema } from './vm-io.ts';
+import { vmNameSchema } from './vm-name.ts';
+import { flakeSourceSchema, inlineSourceSchema, portSchema, VOLUMES_MAX, type Volume } from './vm-source.ts';
+
+export * from './vm-source.ts';
+
+/**
+ * What happens to a VM when its host is lost. `restart`: it is started on another host, and therefore only ever runs
+ * under its host's lease. `stay`: it waits for its host, and keeps running whether that is reachable or not.
+ */
+export const failoverSchema = z.enum(['restart', 'stay']);
+/** What happens to a VM when its host is lost. */
+export type Failover = z.infer<typeof failoverSchema>;
+
+/** VMs and sets of the same project. */
+const afterSchema = z
+  .array(
+    z
+      .string()
+      .regex(/^[^.]*$/, 'a VM can only start after VMs of its project: leave the project out')
+      .pipe(nameSchema),
+  )
+  .min(1)
+  .max(AFTER_MAX)
+  .refine((names) => new Set(names).size === names.length, 'a VM is named twice');
+
+/** What the user requested. Specs are compared after defaults are filled in. */
+export const vmSpecSchema = z
+  .strictObject({
+    source: z.discriminatedUnion('kind', [flakeSourceSchema, inlineSourceSchema]),
+    /** Number of virtual CPUs. For a user's own flake this much is reserved until its evaluation says what it needs. */
+    vcpu: z.int().min(1).max(1024).default(1),
+    /** Memory in MiB, with the same rule as `vcpu`. */
+    memoryMib: z
+      .int()
+      .min(16)
+      .max(64 * 1_048_576)
+      .default(512),
+    /** The CPU of a guest on QEMU: `MODEL[,+FLAG,-FLAG]`. Absent: the best one with which it can move live. */
+    cpu: since(
+      7,
+      'refuse',
+      z
+        .string()
+        .max(512)
+        .regex(/^[!-~]+$/, 'write it like x86-64-v3,+pcid,-aes')
+        .optional(),
+    ),
+    labels: labelsSchema.default({}),
+    /** Secrets of its project that the guest gets as files. */
+    secrets: since(4, 'refuse', vmSecretsSchema.optional()),
+    placement: placementSchema.default({ requireLabels: {} }),
+    /** When resources are short, VMs with a higher priority go first and may preempt others. 0 when absent. */
+    priority: z.int().min(-1000).max(1000).optional(),
+    /** It keeps its vCPUs and memory while it is stopped, whatever the cluster's setting is. */
+    reserve: since(8, 'refuse', z.literal(true).optional()),
+    /** Whether its disks may be deleted when it is preempted. Default: true if it has none. */
+    disposable: z.boolean().optional(),
+    /** Paths that have the same data on all hosts. Images and shares below them do not keep the VM on its host. */
+    sharedStorage: since(8, 'refuse', z.array(placePathSchema).min(1).max(PLACES_MAX).optional()),
+    /**
+     * What happens when its host is lost. Default: see {@link vmFailover}. With `off` and `stay` it waits for the host, and
+     * `stay` also keeps it there in a drain.
+     */
+    failover: since(7, 'refuse', z.enum([...failoverSchema.options, 'off']), ['off']).optional(),
+    /**
+     * Seconds that it waits for a lost host after the lease has ended, before it is restarted elsewhere. 0 when absent.
+     */
+    hostLossGraceSeconds: z.int().min(0).max(86_400).optional(),
+    /** With `failover: restart`: it fails over automatically if its newest replica is at most this many seconds old. */
+    maxLossSeconds: since(5, 'refuse', maxLossSecondsSchema.optional()),
+    /** How n3x detects that the guest has booted. */
+    readiness: probeSchema.default(DEFAULT_READINESS),
+    /**
+     * Startup grace period: seconds until a booting guest must be ready and healthy. After that it counts as unhealthy.
+     */
+    readyTimeoutSeconds: z.int().min(1).max(3600).default(120),
+    /** Health checks; the defaults of the schema when absent. */
+    health: healthSchema.optional(),
+    /** What happens when its process ends; the defaults of the schema when absent. */
+    restart: restartSchema.optional(),
+    /** Seconds that a guest may take to shut down before it is killed. */
+    stopTimeoutSeconds: z.int().min(1).max(3600).default(60),
+    /** A running NixOS guest switches to a new build in place, and reboots only if it must. */
+    switch: since(8, 'refuse', z.literal(true).optional()),
+    /** It starts when these VMs or sets are ready, and stops before them. */
+    after: since(7, 'refuse', afterSchema.optional()),
+    /** Seconds after which it starts without them. 300 when absent. */
+    afterTimeoutSeconds: since(7, 'refuse', z.int().min(1).max(86_400).optional()),
+  })
+  .superRefine((spec, context) => {
+    const { source } = spec;
+    if (source.kind !== 'inline') return;
+    if (spec.switch === true && source.boot !== undefined) {
+      const message = 'only a NixOS guest switches in place: leave out --switch for an image-based VM';
+      context.addIssue({ code: 'custom', path: ['switch'], message });
+    }
+    const asked: readonly (readonly [Probe | undefined, readonly string[]])[] = [
+      [spec.readiness, ['readiness']],
+      [spec.health?.probe, ['health', 'probe']],
+    ];
+    for (const [probe, path] of asked) {
+      if (probe?.type !== 'tcp' && probe?.type !== 'http') continue;
+      const { port } = probe;
+      if (source.forwards.some((entry) => entry.protocol === 'tcp' && entry.guestPort === port)) continue;
+      // A host can reach its guest's address, except through a macvtap.
+      if (source.interfaces.some((entry) => 'network' in entry && entry.type !== 'macvtap')) continue;
+      const message = `guest port ${port} is not forwarded, and the VM has no address on a tap or bridge that its host can reach`;
+      context.addIssue({ code: 'custom', path: [...path, 'port'], message });
+    }
+  });
+
+/** What the user requested. */
+export type VmSpec = z.infer<typeof vmSpecSchema>;
+/** A spec as users may write it, without defaults. */
+export type VmSpecInput = z.input<typeof vmSpecSchema>;
+
+/** Whether the VM should run. */
+export const powerSchema = z.enum(['running', 'stopped']);
+/** Whether the VM should run. */
+export type Power = z.infer<typeof powerSchema>;
+
+/**
+ * Identifiers that must not collide between VMs. `apply` allocates them once per VM, unique in the whole cluster and so
+ * on every host. They stay the same while the VM has their interface or port.
+ */
+export const allocationSchema = z.strictObject({
+  /** vsock context id, 3 and up. */
+  cid: z.int().min(3),
+  /** One per interface: that of the spec, or a locally administered one. */
+  macs: z.array(z.string()),
+  /** Interface names on the host, at most 15 characters, one per interface. */
+  interfaceNames: z.array(z.string()),
+  /** Host ports, one per forward. */
+  hostPorts: z.array(portSchema),
+  /** One per interface that is on a network; absent when there are none. */
+  addresses: z.array(allocatedAddressSchema).optional(),
+  /** The guest's machine id. Absent for VMs from command formats before 3, which derive it from their host name. */
+  machineId: z.string().max(36).optional(),
+});
+/** Identifiers that must not collide between VMs. */
+export type Allocation = z.infer<typeof allocationSchema>;
+
+/** The host of a VM. `epoch` is the Raft index of the decision. */
+export const assignmentSchema = z.strictObject({ hostId: z.int().min(1), epoch: z.int().min(1) });
+
+/** The states of a VM that users see. */
+export const vmPhaseSchema = z.enum([
+  /** It has no host yet; the reason says why. */
+  'pending',
+  /** Its host is building or fetching the runner. */
+  'building',
+  /** Its process runs, but the guest has not been ready yet. */
+  'starting',
+  /** The guest is ready and, as far as n3x knows, healthy. */
+  'running',
+  /** It was ready or its grace period has passed, and its probe fails. The message has the probe's output. */
+  'unhealthy',
+  'stopping',
+  /** It should not run, or it exited and its restart policy does not restart it. */
+  'stopped',
+  /** It cannot be built or started, or it exited. n3x retries with back-off until it gives up; the reason says why. */
+  'failed',
+  /** Its host is unreachable. */
+  'lost',
+]);
+/** The states of a VM that users see. */
+export type VmPhase = z.infer<typeof vmPhaseSchema>;
+
+/** The state that the VM's host last reported, or that the cluster concluded. */
+export const vmStatusSchema = z.strictObject({
+  phase: vmPhaseSchema,
+  /** A short stable word for programs, like `NoHostFits`. Empty when there is nothing to explain. */
+  reason: z.string().max(64),
+  /** One line for people. */
+  message: z.string().max(1024),
+  /** Start of this phase by the reporter's wall clock, ms since 1970. For display only. */
+  sinceMs: z.number(),
+  /** Generation of the VM that this status describes. */
+  observedGeneration: z.int(),
+  /** Value of `restarts` that the running process has caught up with. */
+  observedRestarts: z.int(),
+  pid: z.int().optional(),
+  /** Store path of the runner that is installed for the next boot. */
+  currentRunner: z.string().max(512).optional(),
+  /** Store path of the runner that the process was started from. */
+  bootedRunner: z.string().max(512).optional(),
+  /** Store path of the runner whose system the guest has switched to since its boot. */
+  switchedRunner: since(8, 'omit', z.string().max(512).optional()),
+  /** Set from the beginning of a switch until the guest has confirmed that it keeps the system. */
+  switching: since(8, 'omit', z.literal(true).optional()),
+  /** Why the build of this generation needs or needed a reboot, although the spec asks for a switch. */
+  rebootCause: since(
+    8,
+    'omit',
+    z.strictObject({ generation: z.int().min(1), message: z.string().max(512) }).optional(),
+  ),
+  /** Who has reported these runners. */
+  agentId: agentIdSchema,
+  /** The current or the booted runner, if n3x did not build it. */
+  foreignRunner: since(8, 'omit', z.string().max(512).optional()),
+  /** Resources that the built configuration needs, read from its evaluation. */
+  evaluated: evaluatedSchema.optional(),
+  /** Inputs of its last build. */
+  built: since(3, 'omit', knownBuildSchema.optional()),
+  /** How often it was restarted recently after its process had ended. */
+  startedAgain: z.int().min(1).optional(),
+  /** Set when n3x has given up starting it although it should run. */
+  halt: haltSchema.optional(),
+  /** Set when its last stop on this host had to kill it. */
+  killed: since(6, 'omit', killedSchema.optional()),
+  /** How its host serves the disks and network cards of its process. */
+  io: since(7, 'omit', vmIoSchema).optional(),
+  /** QEMU's state while the guest stands still, such as `io-error`. */
+  runState: since(7, 'omit', z.string().max(64).optional()),
+  /** Set while it has a process that can move live. */
+  bootState: since(6, 'omit', bootStateSchema.optional()),
+  /** Set while its process runs without KVM. */
+  emulated: since(7, 'omit', z.literal(true).optional()),
+  /** Set from a pause after which its agent could not set its clock, until that works again. */
+  clockNotSet: since(7, 'omit', z.literal(true).optional()),
+  /** The failed units that its guest has last reported. A guest from a user's flake needs `guest-switch` for that. */
+  failedUnits: since(8, 'omit', failedUnitsSchema.optional()),
+  /** Set while it waits for the VMs in `after`: the Raft index at which it began. */
+  waitIndex: since(7, 'omit', z.int().min(1).optional()),
+  /** The highest `waitIndex` of another VM at which its host has seen it ready. */
+  readyIndex: since(7, 'omit', z.int().min(1).optional()),
+  /** The VMs in `after` that were not ready when its process started. */
+  skipped: since(
+    7,
+    'omit',
+    z
+      .array(z.strictObject({ name: z.string().max(128), why: z.enum(['late', 'failing', 'stopped', 'missing']) }))
+      .max(AFTER_MAX)
+      .optional(),
+  ),
+});
+/** The state that the VM's host last reported. */
+export type VmStatus = z.infer<typeof vmStatusSchema>;
+
+/** A build that the VM ran, or should have run, earlier. */
+export const pastRevisionSchema = z.strictObject({
+  ...pastRevisionFields,
+  spec: vmSpecSchema,
+  /** The MACs and addresses that it had, once an update has changed them. Since command format 7. */
+  allocation: allocationSchema.pick({ macs: true, addresses: true }).optional(),
+});
+/** A build that the VM ran, or should have run, earlier. */
+export type PastRevision = z.infer<typeof pastRevisionSchema>;
+
+/** The place of a VM in its set. */
+export const membershipOfSetSchema = z.strictObject({
+  /** Name and uid of the set. */
+  set: vmNameSchema,
+  uid: z.string(),
+  ordinal: z.int().min(0),
+  /** Number of the template revision that its spec was made from. */
+  template: z.int().min(1),
+  /** How many of the set's rolling restarts it has had; 0 when absent. */
+  restarts: z.int().min(1).optional(),
+});
+
+/** A virtual machine. */
+export const vmSchema = z.strictObject({
+  kind: z.literal('vm'),
+  name: vmNameSchema,
+  /** Never reused, so it distinguishes this VM from an earlier one with the same name. */
+  uid: z.string(),
+  /** Counts changes of spec and power. */
+  generation: z.int(),
+  /** Raft index of the last change to this record. */
+  modifiedIndex: z.int(),
+  createdAtMs: z.number(),
+  spec: vmSpecSchema,
+  power: powerSchema,
+  /** Generation at which a user last started, stopped or restarted it; the first one when absent. */
+  poweredGeneration: z.int().optional(),
+  /** Counts requested restarts. */
+  restarts: z.int(),
+  /** Both counts after the last forced stop or reset. A process from before that is killed without a shutdown. */
+  forced: z.strictObject({ generation: z.int(), restarts: z.int() }).optional(),
+  /** Set by a delete request. The record is removed once the host has removed the VM. */
+  deleting: z.boolean(),
+  /** With `deleting`: its host keeps the VM as it is and only removes the marks of n3x. */
+  releasing: z.literal(true).optional(),
+  /** Set while nobody can delete it or its data. */
+  protected: z.literal(true).optional(),
+  /** For an adopted VM: the epoch at which its host takes over the existing microVM. The host builds nothing for it. */
+  adoptedAt: z.int().optional(),
+  allocation: allocationSchema,
+  assignment: assignmentSchema.nullable(),
+  /**
+   * `released`: it holds no vCPUs and no memory, and its host does not start it. `kept`: it is stopped for some work, and
+   * holds them for its next start. Absent before command format 8.
+   */
+  room: z.enum(['released', 'kept']).optional(),
+  /** Its last assignment, from a failover until it gets a host. Its process may be frozen there; see `frozen.ts`. */
+  takenFrom: assignmentSchema
+    .extend({
+      wish: z.string(),
+      /** What that host carried then, with this VM. Absent before command format 8. */
+      load: z.strictObject({ vcpu: z.number(), memoryMib: z.number() }).optional(),
+    })
+    .optional(),
+  /** Wall clock of that failover, until it gets a host. Its guest has written nothing since. Absent before command format 8. */
+  leaseEndedAtMs: z.number().optional(),
+  /** A longer grace that its process may still have; see `machine/vm/grace.ts`. */
+  formerGraceSeconds: z.int().min(1).optional(),
+  /** Its volumes in the order of the spec, and then the declared ones; absent when n3x manages none for it. */
+  volumes: z.array(vmVolumeSchema).max(VOLUMES_MAX).optional(),
+  /** Where its own Nix code keeps data; see `vm-data.ts`. Absent if it never had such code, and before command format 8. */
+  dataPlaces: z.array(dataPlaceSchema).optional(),
+  /** The places whose volumes were detached since its guest last ran. It does not start with an empty one there. */
+  detachedPaths: z.array(placePathSchema).optional(),
+  /** Set while its host turns places into volumes, or back. */
+  volumeTransfer: volumeTransferSchema.optional(),
+  /** Why the last transfer has failed, and the Raft index of its request. */
+  transferFailure: z.strictObject({ index: z.int().min(1), message: z.string().max(512) }).optional(),
+  /** Set when its guest has used other volumes than these, until a user decides which it keeps. */
+  foundVolumes: foundVolumesSchema.optional(),
+  /** A build up to this generation may be of a spec that a recovery has lost. It runs on, but does not start again. */
+  lostGeneration: z.int().min(1).optional(),
+  /** The hosts that get its replicas, and why there are too few. Absent when it is not replicated. */
+  replication: replicationSchema.optional(),
+  /** The hosts that hold its runner for a failover; absent when there are none. */
+  standbyHosts: standbyHostsSchema.optional(),
+  /** Absent until a backup was tried. */
+  backups: vmBackupsSchema.optional(),
+  /** The backup that it was created from, or last restored from. */
+  restoredFrom: backupIdSchema.optional(),
+  /** The name that its source had. Its first build keeps the `pins` of that VM. */
+  clonedFrom: z.strictObject({ name: vmNameSchema, pins: z.array(pinSchema).max(PINS_MAX).optional() }).optional(),
+  /** Its last name, and the generation at which that changed. Older builds have the old name. */
+  renamed: z.strictObject({ from: vmNameSchema, generation: z.int().min(1) }).optional(),
+  /** The host that may have data of it that n3x does not manage. */
+  home: z.strictObject({ hostId: z.int().min(1), host: nameSchema }).optional(),
+  /** Set while a move is being prepared or the VM is leaving its host. */
+  moving: movingSchema.optional(),
+  /** Id of the host on which it ran until a move stopped it, until it starts again; see `machine/move/starts.ts`. */
+  stoppedOn: z.int().min(1).optional(),
+  /** Why the last move failed; absent when it succeeded. */
+  moveFailure: moveFailureSchema.optional(),
+  /** How its last live migration ended. */
+  arrival: arrivalSchema.optional(),
+  /**
+   * Set while it is stopped because it needs more than its project's quotas allow. Says which quota, and by how much.
+   */
+  overQuota: z.string().max(256).optional(),
+  /** Why it got its last host, or why it is pending; absent when decided before decisions were recorded. */
+  decision: decisionSchema.optional(),
+  status: vmStatusSchema,
+  /** An update that waits. Only the values of `fields` count, such as `source.forwards`; see `pending.ts`. */
+  pending: z.strictObject({ spec: vmSpecSchema, fields: z.array(z.string().max(64)).min(1) }).optional(),
+  /** Set while its host adds its guest to the fencing watchdog, or removes it; see `machine/pending/fence.ts`. */
+  fenceChange: z.strictObject({ index: z.int().min(1), isWatched: z.literal(true).optional() }).optional(),
+  /** Set while it shuts down for the restore of a snapshot, under this epoch. It starts again afterwards. */
+  stoppedForRestore: z
+    .strictObject({
+      epoch: z.int().min(1),
+      snapshot: snapshotIdSchema,
+      volume: volumeUidSchema.optional(),
+      withBuild: z.literal(true).optional(),
+    })
+    .optional(),
+  /** The build that it should run; absent while that is the first one. */
+  revision: revisionSchema.optional(),
+  /** Set while a confined host makes a new build. */
+  lookup: lookupSchema.optional(),
+  /** Past builds, oldest first; absent when there are none. */
+  revisions: z.array(pastRevisionSchema).max(REVISIONS_MAX).optional(),
+  /** NixOS's `system.stateVersion` of a guest that n3x describes. Its first build or its backup sets it. */
+  stateVersion: stateVersionSchema.optional(),
+  /** The hardware revision that it was created with; the first when absent. Its spec may name another. */
+  hardware: hardwareRevisionSchema.optional(),
+  /** Of an image-based VM. */
+  identity: bootIdentitySchema.optional(),
+  /** Of an image-based VM: its generation and `restarts` when its ssh keys last changed, and its former keys, oldest first. */
+  keyChange: z
+    .strictObject({ generation: z.int().min(1), restarts: z.int(), removed: z.array(z.string()).max(REMOVED_KEYS_MAX) })
+    .optional(),
+  /** Generation at which the cluster last changed its host ports, addresses or MACs. Older builds have the old ones. */
+  portsGeneration: z.int().min(1).optional(),
+  /** Generation of its last rollback to a build with other volumes, or of `foundVolumes`. Older runners may have the wrong disks. */
+  volumesGeneration: z.int().min(1).optional(),
+  /** Addresses that it has given up. No other VM gets them while its guest may still use them. Since command format 7. */
+  formerAddresses: z.array(formerAddressSchema).max(FORMER_ADDRESSES_MAX).optional(),
+  /** Its last known addresses on networks with a bridge. */
+  seenAddresses: z.array(seenAddressSchema).optional(),
+  /** The profile of its links, in both directions. Absent: the profile of each network. */
+  shape: nameSchema.optional(),
+  /** The set that it belongs to. */
+  memberOf: membershipOfSetSchema.optional(),
+  /** Absent when there are none. */
+  annotations: annotationsSchema.optional(),
+  /** Absent unless `n3xctl apply` manages it. */
+  collection: collectionMarkSchema.optional(),
+});
+/** A virtual machine. */
+export type Vm = z.infer<typeof vmSchema>;
+
+/**
+ * Resources that the VM uses on its host: those from its evaluation, or the requested ones before that. During an
+ * update, the maximum of what the old and the new build may need.
+ */
+export function vmResources(vm: Vm): { vcpu: number; memoryMib: number } {
+  const { revision, spec, status } = vm;
+  const { evaluated } = revision?.state === 'pending' && revision.isCold ? revision : status;
+  if (revision?.state !== 'pending') return evaluated ?? { vcpu: spec.vcpu, memoryMib: spec.memoryMib };
+  const { held } = revision;
+  return {
+    vcpu: Math.max(spec.vcpu, evaluated?.vcpu ?? 0, held?.vcpu ?? 0),
+    memoryMib: Math.max(spec.memoryMib, evaluated?.memoryMib ?? 0, held?.memoryMib ?? 0),
+  };
+}
+
+/**
+ * Resources that a VM holds on its host. A VM that outgrew its host was never started with its new size, so it holds
+ * the requested size.
+ */
+export function heldResources(vm: Vm): { readonly vcpu: number; readonly memoryMib: number } {
+  if (vm.room === 'released') return NO_RESOURCES;
+  return vm.moving?.cause === 'outgrown' ? vm.spec : vmResources(vm);
+}
+
+const NO_RESOURCES = { vcpu: 0, memoryMib: 0 } as const;
+
+/** Generation of the last change that needed a new build, be it of the spec, the host ports or the name. */
+export function buildGeneration(vm: Pick<Vm, 'revision' | 'portsGeneration' | 'renamed'>): number {
+  return Math.max(vm.revision?.generation ?? 1, vm.portsGeneration ?? 1, vm.renamed?.generation ?? 1);
+}
+
+/** The status without the process and the runners, for a VM that is taken off its host. */
+export function withoutProcess(status: VmStatus): VmStatus {
+  const { pid: _pid, currentRunner: _current, bootedRunner: _booted, ...rest } = status;
+  const { switchedRunner: _switched, switching: _switching, ...others } = rest;
+  return others;
+}
+
+/** Whether its host may still have it under an earlier name. The host reports no later generation until that is gone. */
+export function isRenaming({ assignment, renamed, status }: Vm): boolean {
+  return assignment !== null && status.observedGeneration < (renamed?.generation ?? 0);
+}
+
+/**
+ * What happens to the VM when its host is lost. Unless the user has chosen, a VM stays when it may have indispensable
+ * data there, and when only the user may choose its host.
+ */
+export function vmFailover(spec: VmSpec): Failover {
+  if (spec.failover !== undefined) return spec.failover === 'off' ? 'stay' : spec.failover;
+  const { host, strategy } = spec.placement;
+  return isDisposableSpec(spec) && host === undefined && strategy !== 'manual' ? 'restart' : 'stay';
+}
+
+/** The value of `--failover` that a VM has. Typing it changes nothing, also where it is only the default. */
+export function failoverWord(spec: VmSpec): NonNullable<VmSpec['failover']> {
+  return spec.failover ?? (vmFailover(spec) === 'stay' ? 'off' : 'restart');
+}
+
+/** The volumes of a VM; empty if it has none. */
+export function vmVolumes(vm: Pick<Vm, 'volumes'>): NonNullable<Vm['volumes']> {
+  return vm.volumes ?? NO_VOLUMES;
+}
+
+const NO_VOLUMES: NonNullable<Vm['volumes']> = [];
+
+/** Whether it may run only while its host holds a lease. */
+export function isFenced(spec: VmSpec): boolean {
+  return vmFailover(spec) === 'restart';
+}
+
+/** Whether its host keeps it under the fencing watchdog. That begins before it may fail over. */
+export function isWatched({ spec, fenceChange }: Vm): boolean {
+  return isFenced(spec) || fenceChange?.isWatched === true;
+}
+
+/** The priority of a VM, which decides whom it may preempt. */
+export function vmPriority(vm: Vm): number {
+  return vm.spec.priority ?? 0;
+}
+
+/** Whether a spec gives up its data, or names none. Its modules may still have some: `vm-data.ts` has the whole answer. */
+export function isDisposableSpec(spec: VmSpec): boolean {
+  return spec.disposable ?? (spec.source.kind === 'inline' && spec.source.volumes.length === 0);
+}
+
+/** Generation at which the user last asked it to run. Exits of processes from before that no longer count. */
+export function wishGeneration(vm: Pick<Vm, 'poweredGeneration'>): number {
+  return vm.poweredGeneration ?? 1;
+}
+
+/** Whether n3x has given up starting it although it should run. A user's next request ends this. */
+export function isHalted(vm: Vm): boolean {
+  const { halt } = vm.status;
+  if (halt === undefined || vm.power !== 'running') return false;
+  return halt.restarts === vm.restarts && halt.generation >= wishGeneration(vm);
+}
+
+/** The spec with these volumes. That of a user's own flake has none, and stays as it is. */
+export function withVolumeSpecs(spec: VmSpec, volumes: readonly Volume[]): VmSpec {
+  const { source } = spec;
+  return source.kind === 'inline' ? { ...spec, source: { ...source, volumes: [...volumes] } } : spec;
+}
+
+/** The spec with each of its volumes changed. */
+export function mapVolumes(spec: VmSpec, map: (volume: Volume) => Volume): VmSpec {
+  const { source } = spec;
+  return source.kind === 'inline' ? { ...spec, source: { ...source, volumes: source.volumes.map(map) } } : spec;
+}

@@ -1,0 +1,77 @@
+/** Places with data in words, and what a user can do about them. */
+
+import { firstFew } from '../../base/first-few.ts';
+import { pastedWord } from '../../base/shell-word.ts';
+import { type DataPlace, innerPathSchema, isBelow, isInside } from './data-place.ts';
+import { bindingPlaces, placesOf, unsavedPlaces, type VmData } from './vm-data.ts';
+
+/** Maximum number of places that a message names. */
+const NAMED_MAX = 3;
+
+/** Entries of a VM's directory that belong to n3x or microvm.nix. */
+const RESERVED =
+  /^(?:current|booted|old|source|flake|toplevel|definition|template|seed|switch|n3x[^/]*|[^/]*\.(?:json|log))(?:\/|$)/;
+
+const OBSTACLES: Readonly<Record<NonNullable<DataPlace['obstacle']>, string>> = {
+  format: 'is not a raw image',
+  script: 'is used by the script microvm.preStart',
+  scratch: 'is deleted at each start',
+  mounts: 'needs a host on which n3xd runs as root and has loop devices',
+};
+
+/** A place as a noun, such as `the image var.img`. */
+export function dataPlaceText({ type, path }: Pick<DataPlace, 'type' | 'path'>): string {
+  if (type === 'unknown') return 'any disks or shares of its Nix code';
+  return type === 'other' ? path : `the ${type} ${path}`;
+}
+
+/** The first few of some places. */
+export function dataPlacesText(places: readonly DataPlace[]): string {
+  return firstFew(places.map(dataPlaceText), NAMED_MAX);
+}
+
+/** Why a place cannot become a volume, as text to follow it. Undefined if it can. `all` are the places of its VM. */
+export function volumeObstacle(place: DataPlace, all: readonly DataPlace[]): string | undefined {
+  const { type, path, readOnly, obstacle } = place;
+  if (type === 'unknown' || type === 'other') return 'is not in microvm.volumes or microvm.shares';
+  if (isBelow(path, '/dev')) return 'is a block device';
+  if (!isInside(place)) return "is outside the VM's directory";
+  if (readOnly === true) return 'is read-only';
+  if (obstacle !== undefined) return OBSTACLES[obstacle];
+  if (RESERVED.test(path) || !innerPathSchema.safeParse(path).success) return 'has a name that n3x reserves';
+  const nested = all.find((one) => one !== place && (isBelow(one.path, path) || isBelow(path, one.path)));
+  return nested && `overlaps ${dataPlaceText(nested)}`;
+}
+
+/** The next step for a place that only the VM's host has. */
+export function placeAdvice(vm: VmData & Named, place: DataPlace): string {
+  const update = `n3xctl vm update ${vm.memberOf?.set ?? vm.name}`;
+  if (place.type === 'unknown' && vm.status.evaluated === undefined) return 'its first build shows which it has';
+  if (place.type === 'unknown') return `\`${update} --rebuild\` finds out which it has`;
+  if (volumeObstacle(place, placesOf(vm)) === undefined) return `run \`n3xctl volume adopt ${vm.name}\``;
+  const paths = [...(vm.spec.sharedStorage ?? []), place.path].map((path) => `--shared-storage ${pastedWord(path)}`);
+  return `if the other hosts have the same data, run \`${update} ${paths.join(' ')}\``;
+}
+
+interface Named {
+  readonly name: string;
+  readonly memberOf?: { readonly set: string } | undefined;
+}
+
+/** Why a VM cannot leave its host and the way out, as text to follow its name. Undefined if no place keeps it there. */
+export function boundText(vm: VmData & Named): string | undefined {
+  const places = bindingPlaces(vm);
+  const [first] = places;
+  if (first === undefined) return undefined;
+  const has = places.every(({ type }) => type === 'unknown')
+    ? 'may have data that only its host has, because n3x does not know its disks and shares'
+    : `has data that only its host has, in ${dataPlacesText(places)}`;
+  return `${has}: ${placeAdvice(vm, first)}`;
+}
+
+/** What no snapshot or backup of a VM has and the way out, as text to follow its name. */
+export function unsavedText(vm: VmData & Named): string {
+  const fixable = bindingPlaces(vm).find((one) => one.type === 'unknown' || !volumeObstacle(one, placesOf(vm)));
+  const wayOut = fixable === undefined ? 'back that up by other means' : placeAdvice(vm, fixable);
+  return `keeps data outside of volumes, in ${dataPlacesText(unsavedPlaces(vm))}: ${wayOut}`;
+}

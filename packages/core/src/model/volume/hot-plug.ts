@@ -1,0 +1,26 @@
+/** Volumes that come to a VM while it runs. n3xctl uses this too, so it loads no schemas. */
+
+import { machineIdOf } from '../vm/machine-id.ts';
+import type { InlineSource, Vm } from '../vm/vm.ts';
+
+/** Reasons in the status of a running VM: its host is at work, has failed, or can do no more without a restart. */
+export const ADDING_VOLUME = 'AddingVolume';
+export const VOLUME_FAILED = 'VolumeNotAdded';
+export const RESTART_NEEDED = 'RestartNeeded';
+
+/** The uids of the volumes that a process of this runner was started without. */
+export function lateVolumes({ revision }: Pick<Vm, 'revision'>, runner: string | undefined): readonly string[] {
+  return revision?.live !== undefined && revision.live.runner === runner ? revision.live.volumes : [];
+}
+
+/** Why a running guest cannot get the volume with this name; undefined when it can. */
+export function plugProblem({ boot, volumes }: InlineSource, name: string): string | undefined {
+  if (boot === undefined) return 'a NixOS guest gets its disks and mounts from its build';
+  const bus = volumes.find((one) => one.name === name)?.bus ?? boot.diskBus;
+  return bus === 'virtio' || bus === 'scsi' ? undefined : `QEMU cannot add a disk to a running ${bus} controller`;
+}
+
+/** The serial number by which a guest finds the disk of a volume. It has at most 20 characters. */
+export function diskSerial(name: string): string {
+  return name.length <= 20 ? name : `${name.slice(0, 11)}_${machineIdOf(name).slice(0, 8)}`;
+}

@@ -1,0 +1,171 @@
+/** Pools: the directories of a host that hold volumes, and how much of each may be used. */
+
+import { z } from 'zod';
+import { mirrorEngineSchema } from '../mirror/mirror.ts';
+import { nameSchema } from '../names.ts';
+import { since } from '../since.ts';
+import { intervalSecondsSchema, replicaCountSchema } from './protection.ts';
+import { DEFAULT_POOL } from './volume.ts';
+
+/** Factor by which a pool may be overcommitted. Images are sparse. */
+export const poolOvercommitSchema = z.number().min(0.1).max(100);
+
+/** Maximum number of pools of a host. */
+export const POOLS_MAX = 16;
+
+/** Settings of a pool from the host's configuration file. */
+export const poolSettingsSchema = z.strictObject({
+  name: nameSchema,
+  /** Its directory on the host, for display. */
+  path: z.string().min(1).max(1024),
+  /** MiB available for volumes. Default: the size of the file system. */
+  capacityMib: z.int().min(0).optional(),
+  /** MiB that are kept free. */
+  reserveMib: z.int().min(0),
+  /** 1 when absent. */
+  overcommit: poolOvercommitSchema.optional(),
+  /** Seconds between two replicas of its volumes, unless a volume has its own setting. Absent: no replicas. */
+  replicateSeconds: since(5, 'omit', intervalSecondsSchema.optional()),
+  /** Number of other hosts that hold a replica. 1 when absent. */
+  replicas: since(5, 'omit', replicaCountSchema.optional()),
+  /** Set when other hosts can use its volumes without a copy. */
+  mirror: since(5, 'omit', mirrorEngineSchema.optional()),
+});
+/** Settings of a pool from the host's configuration file. */
+export type PoolSettings = z.infer<typeof poolSettingsSchema>;
+
+/** What a pool can do. Its host finds that out by trying. */
+export const poolAbilitiesSchema = z.strictObject({
+  /** What stores the images, for display: `xfs`, `ext4`, `zfs`, `lvm-thin`. */
+  backend: z.string().min(1).max(32),
+  /** `instant`: they share blocks with the volume. `copy`: each is a full copy, which QEMU makes if the VM runs. */
+  snapshots: z.enum(['instant', 'copy', 'none']),
+  /** Whether it knows what has changed since a snapshot without reading the data. */
+  changes: z.boolean(),
+  /** Why it can do less than others, or nothing at all. */
+  note: z.string().max(256).optional(),
+});
+/** What a pool can do. */
+export type PoolAbilities = z.infer<typeof poolAbilitiesSchema>;
+
+/** Why a host cannot use a pool: its disk is not mounted, gives errors, is read-only, or does not answer. */
+export const poolFailureSchema = z.strictObject({
+  message: z.string().max(256),
+  /** The host's wall clock when it noticed that. */
+  sinceMs: z.number(),
+});
+/** Why a host cannot use a pool. */
+export type PoolFailure = z.infer<typeof poolFailureSchema>;
+
+/** Maximum length of what a host says about a pool. */
+export const POOL_TEXT_MAX = 256;
+
+/** What is wrong with a pool that works. Each text has its advice. */
+export const poolHealthSchema = z.strictObject({
+  /** It has lost a disk, has had errors, or is short of metadata. */
+  degraded: z.string().max(POOL_TEXT_MAX).optional(),
+  /** It has data that n3x has deleted, or has no record of. */
+  keptSpace: z.string().max(POOL_TEXT_MAX).optional(),
+  /** Why it makes no new volumes. */
+  refusal: z.string().max(POOL_TEXT_MAX).optional(),
+});
+/** What is wrong with a pool that works. */
+export type PoolHealth = z.infer<typeof poolHealthSchema>;
+
+/** The real size of a pool and its free space, in MiB. */
+export const poolSpaceSchema = z.strictObject({ sizeMib: z.int().min(0), freeMib: z.int().min(0) });
+/** The real size of a pool and its free space, in MiB. */
+export type PoolSpace = z.infer<typeof poolSpaceSchema>;
+
+/** A pool is short of space with less than this share of its size above its reserve. */
+const LOW_SHARE = 0.15;
+/** With more MiB than this above its reserve, it is short only if its guests could fill it. */
+const LOW_MIB = 10_240;
+/** A shortage ends at this many times its limits. */
+const RECOVERY_FACTOR = 1.25;
+
+/**
+ * What to report about a pool that is short of space; undefined if it has enough. `growthMib` is what guests may still
+ * write. `before` is the last report, which stays until the free space has changed by a hundredth of the size.
+ */
+export function lowSpace(
+  now: PoolSpace,
+  reserveMib: number,
+  growthMib: number,
+  before?: PoolSpace,
+): PoolSpace | undefined {
+  const roomMib = (now.freeMib - reserveMib) / (before === undefined ? 1 : RECOVERY_FACTOR);
+  if (roomMib >= now.sizeMib * LOW_SHARE || roomMib >= Math.max(LOW_MIB, growthMib)) return undefined;
+  return before !== undefined && Math.abs(before.freeMib - now.freeMib) < now.sizeMib / 100 ? before : now;
+}
+
+/** Facts that the host detected about a pool. */
+export const poolFactsSchema = z.strictObject({
+  name: nameSchema,
+  /** Size of its file system in MiB. */
+  sizeMib: z.int().min(0),
+  /** Absent when the host has not tried yet. */
+  can: since(5, 'omit', poolAbilitiesSchema.optional()),
+  /** Absent while it works. */
+  failure: since(6, 'omit', poolFailureSchema.optional()),
+  /** Set while it has volumes, and less free space than its reserve. */
+  isFull: since(6, 'omit', z.literal(true).optional()),
+  /** Set while it is short of space. It follows in steps, because each change is an entry in the log. */
+  low: since(8, 'omit', poolSpaceSchema.optional()),
+  /** Absent while it is sound, and while it has failed. */
+  health: since(8, 'omit', poolHealthSchema.optional()),
+});
+/** Facts that the host detected about a pool. */
+export type PoolFacts = z.infer<typeof poolFactsSchema>;
+
+/** The parts of a host record that describe its pools. */
+export interface Pools {
+  readonly settings: { readonly pools?: readonly PoolSettings[] | undefined };
+  readonly facts?: { readonly pools?: readonly PoolFacts[] | undefined } | undefined;
+}
+
+/** MiB of a pool that volumes may use, overcommit included; undefined when the host has no such pool. */
+export function poolCapacity({ settings, facts }: Pools, pool: string): number | undefined {
+  // A host that does not report pools has the default pool, and has not measured it.
+  if (settings.pools === undefined) return pool === DEFAULT_POOL ? Number.MAX_SAFE_INTEGER : undefined;
+  const settled = settings.pools.find(({ name }) => name === pool);
+  if (settled === undefined) return undefined;
+  const size = settled.capacityMib ?? facts?.pools?.find(({ name }) => name === pool)?.sizeMib ?? 0;
+  return Math.floor(Math.max(0, size - settled.reserveMib) * (settled.overcommit ?? 1));
+}
+
+/** Names of a host's pools, in the order of its configuration file. */
+export function poolNames({ settings }: Pools): string[] {
+  return settings.pools?.map(({ name }) => name) ?? [DEFAULT_POOL];
+}
+
+/** What a pool of a host can do; undefined when the host has not reported that. */
+export function poolAbilities({ facts }: Pools, pool: string): PoolAbilities | undefined {
+  return facts?.pools?.find(({ name }) => name === pool)?.can;
+}
+
+/** Why a host cannot use a pool; undefined when it has reported no failure. */
+export function poolFailure({ facts }: Pools, pool: string): PoolFailure | undefined {
+  return facts?.pools?.find(({ name }) => name === pool)?.failure;
+}
+
+/** What is wrong with a pool of a host that works; undefined when the host has reported nothing. */
+export function poolHealth({ facts }: Pools, pool: string): PoolHealth | undefined {
+  return facts?.pools?.find(({ name }) => name === pool)?.health;
+}
+
+/** Whether each snapshot in a pool is a full copy, which takes as much room as the data of its volume. */
+export function copiesSnapshots(host: Pools, pool: string): boolean {
+  return poolAbilities(host, pool)?.snapshots === 'copy';
+}
+
+/** Whether a reboot of its host empties a pool. */
+export function isPoolInMemory(host: Pools, pool: string): boolean {
+  return ['tmpfs', 'ramfs'].includes(poolAbilities(host, pool)?.backend ?? '');
+}
+
+/** Whether a pool is known to protect no running VM: it has neither instant snapshots nor a mirror. */
+export function blocksReplicas(host: Pools, pool: string): boolean {
+  if (host.settings.pools?.find(({ name }) => name === pool)?.mirror !== undefined) return false;
+  return (poolAbilities(host, pool)?.snapshots ?? 'instant') !== 'instant';
+}

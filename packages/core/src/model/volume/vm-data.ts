@@ -1,0 +1,117 @@
+/**
+ * Where a VM keeps data, and what follows from that. Every decision to move, fail over, preempt, save or delete a VM
+ * asks here. See `docs/internals/decisions/data-places.md`.
+ */
+
+import { isDisposableSpec, type Vm, type VmSpec, vmVolumes } from '../vm/vm.ts';
+import { type DataPlace, isBelow, isInside, UNKNOWN_PLACE } from './data-place.ts';
+import type { DeclaredVolume, VmVolume } from './volume.ts';
+
+/** The parts of a VM that say where its data is. */
+export type VmData = Pick<Vm, 'spec' | 'status' | 'dataPlaces' | 'volumes' | 'volumeTransfer'>;
+
+/**
+ * What happens to a place when its VM changes hosts. `volume`: it goes along. `host`: only this host has it. `shared`: the
+ * user says that other hosts have it too. `none`: it holds no data of the guest.
+ */
+export type Keeping = 'volume' | 'host' | 'shared' | 'none';
+
+/** Whether a spec has Nix code of the user's, which can declare places. */
+export function hasOwnCode({ source }: VmSpec): boolean {
+  return source.kind === 'flake' || source.modules.length > 0;
+}
+
+/** The volumes that serve places of the guest's configuration. They follow the volumes of the spec. */
+export function declaredVolumes(vm: Pick<Vm, 'volumes'>): VmVolume[] {
+  return vmVolumes(vm).filter(({ declared }) => declared !== undefined);
+}
+
+/** The same, with only what a backup or a clone needs to create them again. */
+export function declarationsOf(vm: Pick<Vm, 'volumes'>): DeclaredVolume[] {
+  return vmVolumes(vm).flatMap(({ name, sizeMib, fsType, pool, declared }) =>
+    declared === undefined ? [] : { name, sizeMib, fsType, pool, declared },
+  );
+}
+
+/** The type of place that a volume with this file system can serve. */
+export function placeTypeOf(fsType: VmVolume['fsType']): 'share' | 'image' {
+  return fsType === 'share' ? 'share' : 'image';
+}
+
+/** Whether a volume is the one for a place. */
+export function serves({ declared, fsType }: Pick<VmVolume, 'declared' | 'fsType'>, place: DataPlace): boolean {
+  return declared?.path === place.path && place.type === placeTypeOf(fsType);
+}
+
+/** The declared volumes that its build lacks, as after a rollback. */
+export function unusedVolumes(vm: Pick<Vm, 'volumes' | 'dataPlaces'>): VmVolume[] {
+  return declaredVolumes(vm).filter((volume) => !vm.dataPlaces?.some((place) => serves(volume, place)));
+}
+
+/** The places of a VM whose build has told at most their number, as builds before command format 8 did. */
+export function countedPlaces({ spec, status }: Pick<Vm, 'spec' | 'status'>): DataPlace[] {
+  const managed = spec.source.kind === 'inline' ? spec.source.volumes.length : 0;
+  const { disks = hasOwnCode(spec) ? Number.POSITIVE_INFINITY : 0 } = status.evaluated ?? {};
+  return disks > managed ? [UNKNOWN_PLACE] : [];
+}
+
+/** All places that the Nix code of a VM declares. */
+export function placesOf(vm: VmData): readonly DataPlace[] {
+  const isUnbuiltFlake = vm.spec.source.kind === 'flake' && vm.status.evaluated === undefined;
+  if (isUnbuiltFlake && vm.dataPlaces?.length === 0) return [UNKNOWN_PLACE];
+  return vm.dataPlaces ?? countedPlaces(vm);
+}
+
+/** Whether the user has said that other hosts have this place too. */
+export function isOnSharedStorage({ sharedStorage = [] }: VmSpec, { type, path, fullPath = path }: DataPlace): boolean {
+  return type !== 'unknown' && sharedStorage.some((folder) => isBelow(path, folder) || isBelow(fullPath, folder));
+}
+
+/** What happens to a place when its VM changes hosts. */
+export function keepingOf(vm: VmData, place: DataPlace): Keeping {
+  const volume = vmVolumes(vm).find((one) => serves(one, place));
+  if (volume !== undefined) return vm.volumeTransfer?.volumes.includes(volume.uid) === true ? 'host' : 'volume';
+  // Another host has nothing of the VM's directory, not even what the guest only reads.
+  if (place.obstacle === 'scratch' || (place.readOnly === true && !isInside(place))) return 'none';
+  return isOnSharedStorage(vm.spec, place) ? 'shared' : 'host';
+}
+
+/** The places with data that no volume holds, and so no snapshot or backup. */
+export function unsavedPlaces(vm: VmData): DataPlace[] {
+  return placesOf(vm).filter((place) => ['host', 'shared'].includes(keepingOf(vm, place)));
+}
+
+/** The places that keep a VM on its host. */
+export function bindingPlaces(vm: VmData): DataPlace[] {
+  return vm.spec.disposable === true ? [] : placesOf(vm).filter((place) => keepingOf(vm, place) === 'host');
+}
+
+/** Whether a VM has data that cannot follow it to another host. */
+export function isHostBound(vm: VmData): boolean {
+  // Before command format 8, `apply` knows no places, and lets only a flake bind its VM.
+  if (vm.dataPlaces === undefined) return vm.spec.source.kind === 'flake' && !mayLoseData(vm);
+  return bindingPlaces(vm).length > 0;
+}
+
+/** Whether a VM has had a host, so that such places may hold data by now. */
+export function leavesDataBehind(vm: Vm): boolean {
+  return (vm.home !== undefined || vm.assignment !== null) && bindingPlaces(vm).length > 0;
+}
+
+/** Whether a VM may start on another host with nothing from this one: it has no data, or the user has given that up. */
+export function mayLoseData(vm: VmData): boolean {
+  if (vm.spec.disposable !== undefined) return vm.spec.disposable;
+  if (vm.dataPlaces === undefined) return isDisposableSpec(vm.spec) || vm.status.evaluated?.disks === 0;
+  return vmVolumes(vm).length === 0 && !isHostBound(vm);
+}
+
+/** Whether the host of an adopted VM has yet to take it over. It cannot stop that guest, so a move would make it run twice. */
+export function awaitsTakeOver({ dataPlaces, adoptedAt, assignment, status }: Vm): boolean {
+  if (dataPlaces === undefined || assignment === null || adoptedAt !== assignment.epoch) return false;
+  return status.currentRunner === undefined && status.evaluated === undefined;
+}
+
+/** Whether n3x may also restart it elsewhere unasked, to make room or to even out the hosts. */
+export function isDisposable(vm: VmData): boolean {
+  return isDisposableSpec(vm.spec) && mayLoseData(vm);
+}

@@ -1,0 +1,17 @@
+import { nameSchema } from '../names.ts';
+
+/** Maximum length of a derived name, without its number. */
+const STEM_MAX = 24;
+
+/** The name of the volume for a path in a VM's directory: `var` for `var.img`. A number keeps it apart from `taken`. */
+export function volumeNameFor(path: string, taken: readonly string[] = []): string {
+  const words = path
+    .toLowerCase()
+    .replace(/\.(?:img|raw)$/, '')
+    .match(/[a-z0-9]+/g);
+  const joined = (words ?? []).join('-').slice(0, STEM_MAX).replace(/-$/, '');
+  const stem = nameSchema.safeParse(joined).success ? joined : 'data';
+  let name = stem;
+  for (let number = 2; taken.includes(name); number++) name = `${stem}-${number}`;
+  return name;
+}
