@@ -25,7 +25,7 @@ function create(name: string, ...flags: string[]): Promise<unknown> {
 }
 
 await t.test('a host is fit for leased VMs once its fencing watchdog was tried', async (t) => {
-  await until('all switches work', 60_000, async () => {
+  await until('all watchdogs work', 60_000, async () => {
     const items = await n1.hosts();
     return items.every(({ facts }) => facts?.fence?.works === true);
   });
@@ -54,7 +54,7 @@ await t.test('the daemon of a host is killed and not started again', async (t) =
   await n3.kill('SIGKILL');
   const moved = await runningOn('web', [n1, n2]);
   t.not(moved, web);
-  t.ok(await isFrozen(web), 'the switch has frozen it on its lost host');
+  t.ok(await isFrozen(web), 'the watchdog has frozen it on its lost host');
   t.ok((await processOf(db)) && !(await isFrozen(db)), 'what stays runs on there');
   t.match(await n1.vm('db'), { hostName: 'n3', phase: 'lost' });
   const { stdout } = await n1.ctl(['events', '--kind', 'vm', '--lines', '50']);

@@ -34,7 +34,7 @@ async function restarting(): Promise<boolean> {
 }
 
 await t.test('a VM runs on while n3xd of its host is away for longer than a lease lasts', async (t) => {
-  await until('all switches work', 60_000, async () => {
+  await until('all watchdogs work', 60_000, async () => {
     const items = await n1.hosts();
     return items.every(({ facts }) => facts?.fence?.works === true);
   });
@@ -96,7 +96,7 @@ await t.test('a host whose n3xd does not come back loses its VMs once the longer
   await stopped(t, n3);
   const moved = await runningOn('db', [n1, n2]);
   t.not(moved, pid);
-  t.ok(await isFrozen(pid), 'the switch has frozen it');
+  t.ok(await isFrozen(pid), 'the watchdog has frozen it');
   const { stdout } = await n1.ctl(['events', '--kind', 'host', '--name', 'n3', '--lines', '50']);
   t.match(stdout, /RestartOverdue: n3xd was to be back within 16 s/);
 });

@@ -61,7 +61,7 @@ export async function upgradeFrom(release: Release, verbs: { before?: Verbs; aft
 
   await t.test('a cluster of the released build', async () => {
     await cluster.form();
-    await until('all switches work', 60_000, async () => (await hosts()).every(({ facts }) => facts?.fence?.works));
+    await until('all watchdogs work', 60_000, async () => (await hosts()).every(({ facts }) => facts?.fence?.works));
     const created = await released.ctl(
       n1,
       [

@@ -83,15 +83,15 @@ await t.test('all hosts lose their power: the VMs come back with them, and the v
   t.same(lab.watch.violations, []);
 });
 
-await t.test('a host with a full /run cannot arm its switch: it loses its VMs, says why, and recovers', async (t) => {
+await t.test('a host with a full /run cannot arm its watchdog: it loses its VMs, says why, and recovers', async (t) => {
   const host = hostOf('web');
   const fence = async () => (await host.json<HostView>(['host', 'show', host.name])).facts?.fence;
   await host.must(['sh', '-c', 'mount -o remount,size=$(($(df -k --output=used /run | tail -1) + 1024))k /run']);
   // Room that comes free is taken at once.
   const filler = 'while :; do cat /dev/zero >>/run/filler 2>/dev/null; sleep 0.1; done';
   await host.must(['systemd-run', '--unit=filler', 'sh', '-c', filler]);
-  // This lasts at least until the failover. The end of the old process then frees room, which the switch may get first.
-  const broken = await until('its switch is broken', WAIT_MS, async () => {
+  // This lasts at least until the failover. The end of the old process then frees room, which the watchdog may get first.
+  const broken = await until('its watchdog is broken', WAIT_MS, async () => {
     const found = await fence();
     return found?.works === false && found;
   });
@@ -100,7 +100,7 @@ await t.test('a host with a full /run cannot arm its switch: it loses its VMs, s
     lab.watch.running('web').some((one) => one.host !== host.name),
   );
   await host.must(['sh', '-c', 'mount -o remount,size=20% /run && systemctl stop filler && rm /run/filler']);
-  await until('its switch works again', WAIT_MS, async () => (await fence())?.works === true);
+  await until('its watchdog works again', WAIT_MS, async () => (await fence())?.works === true);
   await stage.back();
   t.same(lab.watch.violations, []);
 });

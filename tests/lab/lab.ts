@@ -128,7 +128,7 @@ export class Lab {
     if (this.#frozen.delete(host)) {
       // Continue the VMs first, so that the daemon finds their real state. A host that wakes up thaws nothing.
       for (const pid of processesIn(host.stateDirectory)) {
-        if (!(await isFrozenBySwitch(host, pid))) signalProcess(pid, 'SIGCONT');
+        if (!(await isFrozenByWatchdog(host, pid))) signalProcess(pid, 'SIGCONT');
       }
       await host.kill('SIGCONT');
     }
@@ -159,9 +159,9 @@ export class Lab {
 }
 
 /** Whether the fencing watchdog of a host has frozen the VM in whose directory a process runs. */
-async function isFrozenBySwitch(host: Host, pid: number): Promise<boolean> {
+async function isFrozenByWatchdog(host: Host, pid: number): Promise<boolean> {
   const vm = basename(await readlink(`/proc/${pid}/cwd`).catch(() => ''));
   const run = dirname(host.socket);
-  const switches = (await readdir(run)).filter((entry) => entry.startsWith('fence-'));
-  return switches.some((entry) => existsSync(join(run, entry, 'frozen', vm)));
+  const watchdogs = (await readdir(run)).filter((entry) => entry.startsWith('fence-'));
+  return watchdogs.some((entry) => existsSync(join(run, entry, 'frozen', vm)));
 }

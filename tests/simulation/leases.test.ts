@@ -56,7 +56,7 @@ t.test('a stalled leader takes no VM from itself or from a healthy host', async 
 
 t.test('a hiccup that costs a guest or its writes is found', async (t) => {
   t.setTimeout(30 * 60_000);
-  const names = ['return-is-new-placement', 'dead-switch-not-backed', 'loss-without-wait', 'loss-untold'];
+  const names = ['return-is-new-placement', 'dead-watchdog-not-backed', 'loss-without-wait', 'loss-untold'];
   names.push('reset-not-awaited', 'single-host-freezes', 'unfenced-host-shares-vote');
   for (const mutation of chooseMutants(names)) await finds(t, mutation);
 });

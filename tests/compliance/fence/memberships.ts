@@ -44,7 +44,7 @@ export function memberships(name: string, make: () => Promise<RealHost>): void {
       });
       t.ok(host.now() >= deadline, 'not before the deadline');
       // The watchdog that killed them has finished once its directory is removed.
-      await host.until(async () => (await switches(host)).length === 1);
+      await host.until(async () => (await watchdogs(host)).length === 1);
       t.ok((await host.runs('b')) && (await host.runs('late')), 'and nothing of the second one');
       t.same(await host.arm(host.now() + 1_000), { ok: true });
       await host.until(async () => !(await host.runs('b')) && !(await host.runs('late')));
@@ -60,6 +60,6 @@ async function counting(host: RealHost): Promise<number[]> {
   return [...(await host.watchdogs()), ...pids];
 }
 
-async function switches({ base }: RealHost): Promise<string[]> {
+async function watchdogs({ base }: RealHost): Promise<string[]> {
   return (await readdir(join(base, 'run'))).filter((entry) => entry.startsWith('fence-'));
 }

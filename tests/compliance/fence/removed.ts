@@ -60,7 +60,7 @@ export function removedDirectories(name: string, make: () => Promise<RealHost>):
     await rm(join(host.base, 'run'), { recursive: true });
     await host.close(false);
     await host.until(async () => (await host.watchdogs()).length === 0);
-    t.pass('and leaves no switch behind');
+    t.pass('and leaves no watchdog behind');
   });
 
   t.test(`${name}: without its directory nothing fenced starts`, { buffered: true }, async (t) => {

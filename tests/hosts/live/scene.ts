@@ -1,4 +1,4 @@
-/** Three hosts on a home network, for guests that move live. */
+/** Three hosts on a home network, for guests that migrate live. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VmView } from '@n3x/core/api/schemas';

@@ -87,13 +87,13 @@ export async function testUpgrade(release: Release, released: { format: number; 
     for (const name of early) await upgrade(t, name);
   });
 
-  await t.test('the guests move live to the released build, and back', async (t) => {
+  await t.test('the guests migrate live to the released build, and back', async (t) => {
     await moveAll(t, last);
     await moveAll(t, early[0] ?? '');
     t.notOk(await hasRisen());
   });
 
-  await t.test('they move live after the last upgrade', async (t) => {
+  await t.test('they migrate live after the last upgrade', async (t) => {
     await upgrade(t, last);
     await until('the format has risen', PATIENCE_MS, hasRisen);
     await moveAll(t, last);

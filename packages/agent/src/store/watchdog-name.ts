@@ -13,7 +13,7 @@ import { unlessCode } from '../base/files.ts';
 const FILE = 'switch.json';
 const FILE_MODE = 0o600;
 
-const switchSchema = z.object({ name: z.string().regex(/^[0-9a-f]{16}$/) });
+const watchdogSchema = z.object({ name: z.string().regex(/^[0-9a-f]{16}$/) });
 
 /** Draws a name durably. Call it before recording a membership. Rejects with the system's error. */
 export async function nameWatchdog(dataDir: string): Promise<void> {
@@ -24,5 +24,5 @@ export async function nameWatchdog(dataDir: string): Promise<void> {
 /** The name. Undefined for a membership that began under an earlier build. Rejects when the file cannot be read. */
 export async function readWatchdogName(dataDir: string): Promise<string | undefined> {
   const text = await unlessCode(readFile(join(dataDir, FILE), 'utf8'), 'ENOENT');
-  return text === undefined ? undefined : switchSchema.parse(JSON.parse(text)).name;
+  return text === undefined ? undefined : watchdogSchema.parse(JSON.parse(text)).name;
 }

@@ -1,4 +1,4 @@
-/** Compares a VM with every host to which it might move live. That is too much work for a list of VMs. */
+/** Compares a VM with every host to which it might migrate live. That is too much work for a list of VMs. */
 
 import type { VmView } from '@n3x/core/api/schemas';
 import { liveObstacle } from '@n3x/core/machine/move/obstacles';

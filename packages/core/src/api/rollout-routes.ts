@@ -27,7 +27,7 @@ export const rolloutHostViewSchema = rolloutHostSchema
   .extend({
     ...rolloutHostSchema.pick({ changes: true, back: true, ill: true }).shape,
     reachable: z.boolean(),
-    /** In a plan, for a host that reboots: which of its running VMs would move live, and which would restart. A very large plan has it only for its first hosts. */
+    /** In a plan, for a host that reboots: which of its running VMs would migrate live, and which would restart. A very large plan has it only for its first hosts. */
     guests: z.object({ live: z.array(z.string()), restart: z.array(z.string()) }).optional(),
     /** What keeps this host from going on, in one line. Empty when nothing does, and when its part is over. */
     waitsFor: z.string(),

@@ -99,7 +99,7 @@ export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true, sta
       }),
     )
     .optional(),
-  /** Why it cannot move live. Empty when it can. */
+  /** Why it cannot migrate live. Empty when it can. */
   liveObstacle: z.string().optional(),
   /** The hosts that cannot take it live although others can, and why. Only in the answer for a single VM. */
   notLiveTo: z.string().optional(),

@@ -38,7 +38,7 @@ export const EXAMINED_WHEN_STUCK = 8;
 /** Time in ms after which the next VMs are examined, if a host has many. */
 export const TURN_MS = 1_000;
 
-/** Time in ms for which a new drain waits for a VM that can soon move live. */
+/** Time in ms for which a new drain waits for a VM that can soon migrate live. */
 const PATIENCE_MS = 60_000;
 /** The same for a VM whose peer catches up, as after the peer's own turn in a rollout. */
 const RESYNC_MS = 3_600_000;
@@ -130,7 +130,7 @@ interface HostPlan {
   readonly grouped: Set<string>;
   /** How many more VMs may begin to move. */
   room: number;
-  /** Whether a VM waits because it can soon move live, or to its peer. */
+  /** Whether a VM waits because it can soon migrate live, or to its peer. */
   awaitsVm: boolean;
 }
 

@@ -88,9 +88,9 @@ export interface DriverVm {
   readonly fenced: boolean;
   /** Set while `fenced` may change for a guest that runs. {@link ObservedVm.fenceIndex} confirms it. */
   readonly fenceIndex?: number;
-  /** With `fenced`: the switch freezes its process, and does not kill it. Only {@link DriverPort.watch} gives it. */
+  /** With `fenced`: the watchdog freezes its process, and does not kill it. Only {@link DriverPort.watch} gives it. */
   readonly freezes?: true;
-  /** With `freezes`: it runs on for this many ms after the switch has fired. */
+  /** With `freezes`: it runs on for this many ms after the watchdog has fired. */
   readonly graceMs?: number;
   /**
    * For a stop that waits for the guest. `expired`: kill it now. `held`: its time limit begins again when this is gone.
@@ -128,7 +128,7 @@ export type DriverAction =
       readonly cdroms?: Cdroms;
       /** Its devices and folders on this host. The driver takes them back when the process has ended. */
       readonly devices?: readonly NamedMapping[];
-      /** Set if its process should be able to move live. */
+      /** Set if its process should be able to migrate live. */
       readonly bootState?: BootState;
       /** The CPU for its guest, and the processor of this host. A runner's own model yields only to `spec.cpu`. */
       readonly cpu?: { readonly booted: BootState; readonly here: Processor };
@@ -257,9 +257,9 @@ export interface ObservedVm {
   readonly fenceIndex?: number;
   /** When its process was last thawed, or went on after a `runState`, as far as this run of the daemon knows. */
   readonly thawedAtMs?: number;
-  /** The fencing watchdog ended the last process, as the switch itself has noted. Nothing has been started since. */
+  /** The fencing watchdog ended the last process, as the watchdog itself has noted. Nothing has been started since. */
   readonly leaseLost?: true;
-  /** Set while it has a process that can move live. */
+  /** Set while it has a process that can migrate live. */
   readonly bootState?: BootState;
   /** Set if its process runs without KVM. */
   readonly emulated?: true;

@@ -13,7 +13,7 @@ export function emulatedMemoryKib(memoryMib: number): number {
   return memoryMib * 1024 + 8;
 }
 
-/** The words for a process that can move live. No word has a space or a special character of the shell. */
+/** The words for a process that can migrate live. No word has a space or a special character of the shell. */
 export function startArguments({ memoryKib }: BootState, isReceiver: boolean): string[] {
   return [
     ...['-qmp', `unix:${MOVE_SOCKET},server=on,wait=off`],

@@ -158,7 +158,7 @@ export class NeedlessEnds implements WorldObserver {
       const run = runs.get(host);
       if (run?.vm.uid !== course.uid) continue;
       if (runs.delete(host) && runs.size === 0) this.#runs.delete(name);
-      if (course.cutShort === 'switch' && run.freezes)
+      if (course.cutShort === 'watchdog' && run.freezes)
         throw new Violation(NOT_ENDED, `the fencing watchdog of ${host.name} kills VM ${name}`);
     }
   }

@@ -105,8 +105,8 @@ export class SingleFaults implements WorldObserver {
     this.#healthyMs = Math.max(this.#healthyMs, endMs + RECOVERY_MS);
     this.#episode = undefined;
     const voters = leader?.loop?.status.confState.voters ?? [];
-    const isSwitch = fault.type === 'partition' && fault.groups.length === hosts.length && voters.length > 1;
-    if (!isAlone || !('host' in fault || isSwitch)) return;
+    const isNetworkOutage = fault.type === 'partition' && fault.groups.length === hosts.length && voters.length > 1;
+    if (!isAlone || !('host' in fault || isNetworkOutage)) return;
     const name = 'host' in fault ? (fault.host === 'leader' ? leader.name : fault.host) : 'all';
     const hit = hosts.filter((host) => name === 'all' || host.name === name);
     const staying = voters.filter((id) => fault.type === 'broken-switch' || !hit.some((host) => host.id === id));

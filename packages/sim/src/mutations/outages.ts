@@ -11,7 +11,7 @@ const GRACE = { ...AWAY, workload: 'grace', hosts: 5, budget: 120 } as const;
 
 /** The planted bugs of rule L2. */
 export const OUTAGE_MUTATIONS: readonly Mutation[] = [
-  bug('switch-kills', 'the fencing watchdog kills VMs that it could freeze', AWAY, {
+  bug('watchdog-kills', 'the fencing watchdog kills VMs that it could freeze', AWAY, {
     find: 'isFrozen = freezes(state, vm);',
     replace: 'isFrozen = false;',
   }),
@@ -59,7 +59,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
       replace: 'mirror !== undefined) ? 99 : 6;',
     },
   ),
-  bug('dead-switch-not-backed', 'n3xd leaves the freeze to a fencing watchdog that is dead or late', SINGLE, {
+  bug('dead-watchdog-not-backed', 'n3xd leaves the freeze to a fencing watchdog that is dead or late', SINGLE, {
     find: 'this.#parts.fence.enforce();',
     replace: 'void 0;',
   }),
@@ -91,7 +91,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     find: "if (behind !== undefined) return behind === 'unknown' ? undefined : behind;",
     replace: '',
   }),
-  bug('broken-switch-keeps-vms', 'a host that cannot arm its fencing watchdog renews its lease', SINGLE, {
+  bug('broken-watchdog-keeps-vms', 'a host that cannot arm its fencing watchdog renews its lease', SINGLE, {
     find: ' || this.#givesUp(state) ?',
     replace: ' ?',
   }),

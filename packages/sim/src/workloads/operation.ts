@@ -170,7 +170,7 @@ export interface Workload {
   readonly unattended?: true;
   /** Adds machines that run the installer. */
   readonly installs?: true;
-  /** Adds guests that move live, and faults that aim at them. */
+  /** Adds guests that migrate live, and faults that aim at them. */
   readonly live?: true;
   /** Whether guests switch in place. */
   readonly switches?: true;

@@ -46,7 +46,7 @@ export interface MicroVm {
   fenceIndex?: number | undefined;
   /** Whether the fencing watchdog freezes that process, and does not kill it. */
   freezes: boolean;
-  /** Time in ms that it runs on after the switch has fired. */
+  /** Time in ms that it runs on after the watchdog has fired. */
   graceMs: number;
   frozen: boolean;
   /** When that process was last thawed, on the host's clock. */

@@ -82,7 +82,7 @@ export type VmCourse =
       readonly uid: string;
       readonly cause: 'itself' | 'order';
       /** Set when the guest had no time to shut down: the fencing watchdog killed it, or its host went down while it was frozen. */
-      readonly cutShort?: 'switch' | 'shutdown';
+      readonly cutShort?: 'watchdog' | 'shutdown';
       /** Set when the guest has shut down because its host does. */
       readonly withHost?: true;
       /** Null when it is unknown. */

@@ -84,7 +84,7 @@ export class SimulatedDriver {
   bootsGuests = true;
   /** Names of the guests that do not get ready, for reasons of their own. */
   readonly sick = new Set<string>();
-  /** Set on a machine whose guests can move live. */
+  /** Set on a machine whose guests can migrate live. */
   transfers: MachineTransfers | undefined;
   /** Set on a machine whose guests can switch in place. */
   switches: ((vm: MicroVm, action: SwitchAction) => DriverOutcome) | undefined;
@@ -184,20 +184,20 @@ export class SimulatedDriver {
     for (const vm of due) {
       this.#fencedEnds++;
       if (vm.freezes) this.#freeze(vm, true);
-      else this.#order(vm, { cutShort: 'switch' });
+      else this.#order(vm, { cutShort: 'watchdog' });
     }
     if (due.length > 0 && !this.#machine.isStalled()) this.#tell();
     return due.length < running.length;
   }
 
-  /** Whether a guest executes that the switch should have stopped by `lateMs` after its deadline. */
+  /** Whether a guest executes that the watchdog should have stopped by `lateMs` after its deadline. */
   isOverdue(lateMs: number): boolean {
     return [...this.#vms.values()].some(
       (vm) => vm.fenced && vm.process !== undefined && !vm.frozen && (vm.freezes ? vm.graceMs : 0) <= lateMs,
     );
   }
 
-  /** Tells the switch what to do with a VM. */
+  /** Tells the watchdog what to do with a VM. */
   #list({ name, uid, freezes, graceMs = 0 }: DriverVm): void {
     const vm = this.#vms.get(name);
     if (vm?.uid === uid) Object.assign(vm, { freezes: freezes === true, graceMs });
@@ -242,7 +242,7 @@ export class SimulatedDriver {
     if (vm.process === undefined) return;
     this.#machine.onCourse({ type: 'ended', uid: vm.uid, cause: 'order', code: null, ...how });
     this.#end(vm);
-    vm.leaseLost = how.cutShort === 'switch';
+    vm.leaseLost = how.cutShort === 'watchdog';
   }
 
   /** Uids of n3x's VMs with a running process. */

@@ -89,7 +89,7 @@ await t.test('the generated guest writes through its I/O thread, and returns fre
   await t.resolves(until('the memory is back', 60_000, async () => fullMib - (await residentMib()) >= 32));
 });
 
-await t.test('the guest from the image moves live to the smaller processor', { timeout }, async (t) => {
+await t.test('the guest from the image migrates live to the smaller processor', { timeout }, async (t) => {
   await note('boot');
   await cluster.ctl('vm migrate image --live --to n2 --wait');
   t.equal((await cluster.vm('image')).hostName, 'n2');
@@ -112,7 +112,7 @@ await t.test('without a quorum, the fencing watchdog freezes the guest that may 
   t.ok(Math.abs(lostMs) < 1_000, `its clock has lost ${Math.round(lostMs)} ms`);
 });
 
-await t.test('the generated guest moves live too', { timeout }, async (t) => {
+await t.test('the generated guest migrates live too', { timeout }, async (t) => {
   await cluster.shows('vm show flags', /Live migration: +possible/);
   await cluster.ctl('vm migrate flags --live --to n1 --wait');
   t.equal((await cluster.vm('flags')).hostName, 'n1');

@@ -38,7 +38,7 @@ const ENDED = ['ended', 'ended.1'] as const;
 export const FENCE_VARIABLE = 'N3X_FENCE';
 
 /** Instructions to the fencing watchdog about a VM's process, in the VM's state directory. */
-const SWITCH_FILE = 'switch';
+const WATCHDOG_FILE = 'switch';
 const LISTS = ['units', 'processes', 'spared', 'freezes'] as const;
 /** Where the watchdog notes the processes that it has frozen: in its directory, and as a link next to the VM. */
 const FROZEN = 'frozen';
@@ -448,7 +448,7 @@ export class FenceDirectory {
   }
 
   #noteOf(name: string): string {
-    return join(this.#places.state, name, SWITCH_FILE);
+    return join(this.#places.state, name, WATCHDOG_FILE);
   }
 
   /** The current deadline, in ms of the boot clock. Undefined when it does not exist. */

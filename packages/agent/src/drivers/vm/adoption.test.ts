@@ -90,7 +90,7 @@ t.test('data that existed at adoption is never recreated', async (t) => {
   t.match(await host.act({ type: 'start', vm, restarts: 0 }), { ok: false, reason: 'VolumeMissing' });
 });
 
-t.test('what is fenced is known to the switch from then on, and spared once it is handed back', async (t) => {
+t.test('what is fenced is known to the watchdog from then on, and spared once it is handed back', async (t) => {
   await using host = await TestHost.create();
   await makeForeign(host, 'web');
   const [run] = await readdir(join(host.directory, 'run'));

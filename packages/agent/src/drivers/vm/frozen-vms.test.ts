@@ -4,7 +4,7 @@ import t, { type Test } from 'tap';
 import { readProcess } from '../../base/process-identity.ts';
 import { FrozenVms } from './frozen-vms.ts';
 
-/** VMs that share one stopped process, and a switch whose thaws last until the test ends them. */
+/** VMs that share one stopped process, and a watchdog whose thaws last until the test ends them. */
 async function host(t: Test) {
   const child = spawn('sleep', ['1000']);
   t.teardown(() => void child.kill('SIGKILL'));

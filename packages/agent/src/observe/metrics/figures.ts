@@ -46,7 +46,7 @@ function tally(labels: readonly string[]) {
   return { add, series: () => seriesOf(counts) };
 }
 
-/** The figures that every member has. `fenceWorks` is the result of the host's last trial of its switch. */
+/** The figures that every member has. `fenceWorks` is the result of the host's last trial of its watchdog. */
 export function* hostFigures(member: MeteredMember, fenceWorks: boolean): Families {
   const { hostId, loop, meter } = member;
   const { status, lease, state } = loop;

@@ -64,7 +64,7 @@ await t.test('a target that cannot open the mirror gives the move up', async (t)
   });
 });
 
-await t.test('an owner without a good image says so, and its guest does not wait to move live', async (t) => {
+await t.test('an owner without a good image says so, and its guest does not wait to migrate live', async (t) => {
   const { lab, db, epoch, found } = streaming('drbd');
   const reports = (more: Partial<ObservedDrbd>) => lab.steps(1, found(1, epoch, true, more)).commands;
   t.match(reports({ disk: 'partial', link: 'unequal' })[0], { type: 'mirrorReport', problem: /being filled from n2/ });

@@ -95,7 +95,7 @@ export class Backoff implements BackoffView {
     }
     const before = this.attempt(name, action.type, purpose);
     const stood = before?.seenUpMs !== undefined && before.seenUpMs - before.atMs >= BACKOFF_RESET_MS;
-    // A start that came too late for its host's lease is no attempt. The short pause is for a switch that lost its
+    // A start that came too late for its host's lease is no attempt. The short pause is for a watchdog that lost its
     // files.
     const isTooLate = !outcome.ok && outcome.reason === NO_LEASE;
     const attempts = (before === undefined || stood ? 0 : before.attempts) + (isTooLate ? 0 : 1);

@@ -59,7 +59,7 @@ export class ModelDriver {
     switch (action.type) {
       case 'send':
       case 'resume':
-        throw new Error('no guest of this model moves live');
+        throw new Error('no guest of this model migrates live');
       case 'build':
         return this.#build(action, name, vm);
       case 'start':

@@ -1,4 +1,4 @@
-/** Chooses the CPU on which a guest boots: its user's, or the best one with which it can move live. */
+/** Chooses the CPU on which a guest boots: its user's, or the best one with which it can migrate live. */
 
 import { hostLabels } from '../../model/host/host.ts';
 import { type BootState, EMULATED, type Processor } from '../../model/move/live.ts';

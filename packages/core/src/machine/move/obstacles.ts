@@ -27,7 +27,7 @@ const OBSTACLE_TEXTS: Readonly<Record<Exclude<SpecObstacle, 'hypervisor'>, strin
   routedTap: 'only its host routes to its tap: use a network with a VXLAN, a VLAN or a bridge',
 };
 
-/** Why no VM with this spec moves live. */
+/** Why no VM with this spec migrates live. */
 export function specObstacle(spec: VmSpec): string | undefined {
   const { source } = spec;
   if (source.kind !== 'inline') return undefined;
@@ -88,7 +88,7 @@ function processObstacle(vm: Vm): string | undefined {
   return isBooted ? undefined : `it has got a disk since it booted: run \`n3xctl vm restart ${name}\``;
 }
 
-/** Whether a VM could move live once it runs. */
+/** Whether a VM could migrate live once it runs. */
 export function isMovable(state: ClusterState, vm: Vm): boolean {
   return (specObstacle(vm.spec) ?? diskObstacle(state, vm)) === undefined;
 }
@@ -141,13 +141,13 @@ export function mirrorObstacle(vm: Vm, host: Host): string | undefined {
     : `its volume ${volume.name} is not mirrored to ${host.name}`;
 }
 
-/** For plans: why a VM that can move live restarts on the way to `target`. Empty if that host is not the reason. */
+/** For plans: why a VM that can migrate live restarts on the way to `target`. Empty if that host is not the reason. */
 export function coldNote(state: ClusterState, vm: Vm | undefined, target: Host | undefined): string {
   const why = vm === undefined || liveObstacle(state, vm) !== undefined ? undefined : liveObstacle(state, vm, target);
   return why === undefined ? '' : `migrates offline, because ${why}`;
 }
 
-/** Why the VM cannot move live now: to `target`, or else to any host. Undefined when it can. */
+/** Why the VM cannot migrate live now: to `target`, or else to any host. Undefined when it can. */
 export function liveObstacle(state: ClusterState, vm: Vm, target?: Host): string | undefined {
   const { bootState } = vm.status;
   return (

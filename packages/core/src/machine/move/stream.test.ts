@@ -54,7 +54,7 @@ t.test('a rename waits for the live migration of a VM that starts after the rena
   t.equal(lab.move?.step, 'stream');
 });
 
-t.test('a lost target leaves its reason, and a drain still moves live', async (t) => {
+t.test('a lost target leaves its reason, and a drain still migrates live', async (t) => {
   const lab = new LiveCluster();
   const { name, uid, index } = lab.stream();
   lab.apply({ type: 'vmMoveCancel', name, uid, index, reason: 'n2 is not reachable' });
@@ -138,7 +138,7 @@ t.test('a target starts one receiver, when its volumes are at rest', async (t) =
   t.has(afterPowerCut, { action: undefined, report: { type: 'vmMoveStreaming' } });
 });
 
-t.test('a drain waits a minute for a VM that can soon move live', async (t) => {
+t.test('a drain waits a minute for a VM that can soon migrate live', async (t) => {
   const lab = new LiveCluster();
   lab.status({ reason: 'ChangingCdrom' });
   lab.apply({ type: 'hostDrain', name: 'n1', mode: 'drain', parallel: 1 });

@@ -17,7 +17,7 @@ export const SMALL: Processor = { id: 'GenuineIntel-6-190', models: ['Haswell-v4
 /** The runner of `db`. */
 export const RUNNER = '/nix/store/db';
 
-/** Its VM `db` runs on n1, and can move live. */
+/** Its VM `db` runs on n1, and can migrate live. */
 export class LiveCluster extends DataCluster {
   constructor(spec: Partial<VmSpecInput> = {}) {
     super({ source: { kind: 'inline', interfaces: [], volumes: [{ name: 'data', sizeMib: 100 }] }, ...spec });

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { PACKED_MAX } from '../placement/cpu-names.ts';
 import { since } from '../since.ts';
 
-/** The file in a VM's state directory with further arguments for QEMU. Only a runner that reads it can move live. */
+/** The file in a VM's state directory with further arguments for QEMU. Only a runner that reads it can migrate live. */
 export const START_ARGUMENTS = 'n3x.args';
 /** The `microvm.extraArgsScript` that prints that file. */
 export const START_ARGUMENTS_SCRIPT = `if [ -e ${START_ARGUMENTS} ]; then read -r words <${START_ARGUMENTS}; echo $words; fi`;

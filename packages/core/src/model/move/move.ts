@@ -42,7 +42,7 @@ export const movingSchema = z.discriminatedUnion('cause', [
     copiedBytes: z.int().min(0).optional(),
     /** Set while it is a live migration. */
     live: liveMigrationSchema.optional(),
-    /** Why a running VM does not move live, unless its user wanted that. */
+    /** Why a running VM does not migrate live, unless its user wanted that. */
     whyCold: z.string().max(256).optional(),
     /** Set if the VM has its host only for this move; see `machine/move/parked.ts`. */
     wasParked: z.literal(true).optional(),

@@ -66,7 +66,7 @@ export const vmSpecSchema = z
       .min(16)
       .max(64 * 1_048_576)
       .default(512),
-    /** The CPU of a guest on QEMU: `MODEL[,+FLAG,-FLAG]`. Absent: the best one with which it can move live. */
+    /** The CPU of a guest on QEMU: `MODEL[,+FLAG,-FLAG]`. Absent: the best one with which it can migrate live. */
     cpu: since(
       7,
       'refuse',
@@ -243,7 +243,7 @@ export const vmStatusSchema = z.strictObject({
   io: since(7, 'omit', vmIoSchema).optional(),
   /** QEMU's state while the guest stands still, such as `io-error`. */
   runState: since(7, 'omit', z.string().max(64).optional()),
-  /** Set while it has a process that can move live. */
+  /** Set while it has a process that can migrate live. */
   bootState: since(6, 'omit', bootStateSchema.optional()),
   /** Set while its process runs without KVM. */
   emulated: since(7, 'omit', z.literal(true).optional()),
