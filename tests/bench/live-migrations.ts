@@ -7,8 +7,8 @@ import { Qmp } from '@n3x/agent/drivers/qmp/qmp';
 import {
   drivesToCopy,
   enableCapabilities,
-  followMigration,
   openMoveSocket,
+  pollMigration,
   reaches,
 } from '@n3x/agent/drivers/vm/live/qemu';
 import { testPort } from '@n3x/agent/transport/test-port';
@@ -74,11 +74,11 @@ async function migrate(source: Qmp, target: Qmp, speed: number): Promise<void> {
   await source.event('BLOCK_JOB_READY', SLOW_MS);
   await source.execute('migrate-set-parameters', { 'max-bandwidth': speed, 'downtime-limit': 50 });
   await source.execute('migrate', { uri });
-  await followMigration(source, reaches('pre-switchover'));
+  await pollMigration(source, reaches('pre-switchover'));
   await source.execute('block-job-cancel', { device: 'j' });
   while (JSON.stringify(await source.execute('query-block-jobs')) !== '[]');
   await source.execute('migrate-continue', { state: 'pre-switchover' });
-  await followMigration(target, reaches('completed'), 5);
+  await pollMigration(target, reaches('completed'), 5);
   await target.execute('nbd-server-stop');
   await target.execute('cont');
 }

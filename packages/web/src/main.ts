@@ -7,9 +7,9 @@ import { closedDoor, Login } from './frame/door.ts';
 import { handleKeys } from './frame/keys.ts';
 import { handleLinks } from './live/address.ts';
 import { identify } from './live/caller.ts';
-import { followCluster } from './live/cluster.ts';
+import { watchCluster } from './live/cluster.ts';
 import { connect } from './live/connection.ts';
-import { followVms } from './live/vms.ts';
+import { watchVms } from './live/vms.ts';
 
 const root = document.getElementById('app') ?? document.body;
 
@@ -19,8 +19,8 @@ addEventListener('hashchange', () => /^#(code|login)=/.test(location.hash) && lo
 async function start(): Promise<void> {
   await openSession();
   await Promise.all([identify(), connect()]);
-  followVms();
-  followCluster();
+  watchVms();
+  watchCluster();
   handleLinks();
   handleKeys();
   render(h(App, null), root);

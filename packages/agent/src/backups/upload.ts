@@ -97,7 +97,7 @@ class Uploader {
     this.#steps = steps;
   }
 
-  async follow(plan: Plan): Promise<Uploaded> {
+  async upload(plan: Plan): Promise<Uploaded> {
     const { restic, tag = WHOLE_TAG } = this.#upload;
     const totalBytes = plan.leftBytes;
     let parentId = plan.parentId;
@@ -190,10 +190,10 @@ export async function upload(asked: Upload): Promise<Uploaded> {
   const [variables, mounts] = await Promise.all([variablesFor(restic), asked.isStaged !== true && canMount(restic)]);
   const uploader = new Uploader(asked, variables, !mounts, (await step)?.number ?? 0);
   try {
-    return await uploader.follow(plan);
+    return await uploader.upload(plan);
   } catch (error) {
     if (!(error instanceof ParentLost) || plan.parentId === undefined) throw error;
     await using again = await planOf(undefined, Promise.resolve(undefined));
-    return { ...(await uploader.follow(again)), hasSteps: true };
+    return { ...(await uploader.upload(again)), hasSteps: true };
   }
 }

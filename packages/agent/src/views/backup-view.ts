@@ -5,7 +5,7 @@ import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { jobInTheWay } from '@n3x/core/machine/backup/turns';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { standingOf } from '@n3x/core/machine/warning/follow-ups';
+import { standingOf } from '@n3x/core/machine/warning/backup-maintenance';
 import type { BackupJob } from '@n3x/core/model/backup/backup-job';
 import type { BackupSchedule } from '@n3x/core/model/backup/backup-schedule';
 import { slotsAround } from '@n3x/core/model/backup/backup-slots';

@@ -3,7 +3,14 @@ import type { VmView } from '@n3x/core/api/schemas';
 import type { BackupView, JobView, ScheduleView, TargetView } from '@n3x/core/api/vm-backup-routes';
 import { isAhead } from '@n3x/core/model/volume/copies';
 import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
-import { clusterText, followUpText, jobVm, keepText, passedText, progressText } from '../sdk/texts/backup-summary.ts';
+import {
+  clusterText,
+  jobVm,
+  keepText,
+  maintenanceText,
+  passedText,
+  progressText,
+} from '../sdk/texts/backup-summary.ts';
 import { formatMemory } from '../sdk/texts/memory.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint } from '../terminal/terminal.ts';
@@ -29,7 +36,7 @@ export function targetTable(targets: readonly TargetView[], _: Paint, nowMs: num
   return renderTable(columns, targets, wide);
 }
 
-const FOLLOW_UPS = [
+const MAINTENANCE_TASKS = [
   { type: 'copy', head: 'COPIED', label: 'Copy' },
   { type: 'verify', head: 'VERIFIED', label: 'Verify' },
   { type: 'test', head: 'TESTED', label: 'Test' },
@@ -51,8 +58,8 @@ function passedCell({ followUps = [] }: ScheduleView, type: string, paint: Paint
 
 export function scheduleText(schedule: ScheduleView, paint: Paint, nowMs: number): string {
   const { name, settings, nextAtMs, vms, followUps = [] } = schedule;
-  const results = FOLLOW_UPS.flatMap(({ type, label }) => {
-    const lines = followUps.filter((one) => one.type === type).map((one) => followUpText(schedule, one, nowMs));
+  const results = MAINTENANCE_TASKS.flatMap(({ type, label }) => {
+    const lines = followUps.filter((one) => one.type === type).map((one) => maintenanceText(schedule, one, nowMs));
     return (lines.length === 0 ? ['off'] : lines).map((line) => [label, line] as const);
   });
   return renderFields([
@@ -79,7 +86,7 @@ export function scheduleTable(schedules: readonly ScheduleView[], paint: Paint, 
     { head: 'NEXT', cell: ({ nextAtMs }) => `in ${formatSpan(nextAtMs - nowMs)}` },
     { head: 'VMS', cell: ({ vms }) => (wide ? vms.join(',') || '-' : String(vms.length)) },
   ];
-  for (const { type, head } of FOLLOW_UPS) {
+  for (const { type, head } of MAINTENANCE_TASKS) {
     if (schedules.some(({ followUps }) => followUps?.some((one) => one.type === type)))
       columns.push({ head, cell: (schedule) => passedCell(schedule, type, paint, nowMs) });
   }

@@ -7,7 +7,7 @@ import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
 import { printable } from '../sdk/texts/printable.ts';
-import { follow } from './poll.ts';
+import { pollWithProgress } from './poll.ts';
 import { checkGoal, type GoalState } from './vm-goal.ts';
 
 /** Time in ms between two checks. Each one lists all VMs. */
@@ -68,5 +68,5 @@ export async function waitForCollection(
     return undefined;
   };
   const waitStatus = () => ({ what: pending, show: 'n3xctl vm list' });
-  await follow(context, deadline, waitStatus, check, { pauseMs: PAUSE_MS });
+  await pollWithProgress(context, deadline, waitStatus, check, { pauseMs: PAUSE_MS });
 }

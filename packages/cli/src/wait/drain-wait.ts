@@ -7,7 +7,7 @@ import { drainLine, stayingText } from '../output/drain-text.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
 import { reportKills } from './kills.ts';
-import { follow } from './poll.ts';
+import { pollWithProgress } from './poll.ts';
 
 /** For how long, in ms, nothing may move before a drain counts as stuck: a target may be unreachable for a moment. */
 const STUCK_MS = 3_000;
@@ -62,7 +62,7 @@ export async function waitForDrain(context: Context, name: string, deadline: Dea
     show: `n3xctl host show ${name}`,
   });
   try {
-    return await follow(context, deadline, waitStatus, check, { label: name, line: () => line });
+    return await pollWithProgress(context, deadline, waitStatus, check, { label: name, line: () => line });
   } finally {
     if (!context.terminal.interrupted.aborted) await reportKills(context, names, firstIndex ?? 0);
   }

@@ -5,7 +5,7 @@ import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import { followLine, openingText } from '../output/follow-text.ts';
 import { printable } from '../sdk/texts/printable.ts';
-import { follow } from './poll.ts';
+import { pollWithProgress } from './poll.ts';
 import { LONGEST_MS } from './rollout-wait.ts';
 
 /** Time between two checks, in ms. The answer has every object of the follow. */
@@ -34,7 +34,11 @@ export function waitForFollow(context: Context, name: string): Promise<FollowDet
     show: `n3xctl follow show ${name}`,
   });
   const line = () => (last ? followLine(last).trimEnd() : '');
-  return follow(context, context.deadline(LONGEST_MS), status, check, { line, label: name, pauseMs: PAUSE_MS });
+  return pollWithProgress(context, context.deadline(LONGEST_MS), status, check, {
+    line,
+    label: name,
+    pauseMs: PAUSE_MS,
+  });
 }
 
 /** Why a follow at rest has not deployed its head; undefined if it has. A commit that only waits may still take effect. */

@@ -1,7 +1,7 @@
 /** Waits until a host or a volume no longer exists. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { type Context, WAIT_TIMEOUT_MS } from '../invocation/context.ts';
-import { follow } from './poll.ts';
+import { pollWithProgress } from './poll.ts';
 
 /** A host that has left answers that it has no cluster. */
 const GONE: readonly string[] = [ERROR_CODES.notFound, ERROR_CODES.notInitialised];
@@ -22,5 +22,5 @@ export async function waitUntilGone(context: Context, kind: 'host' | 'volume', n
     return undefined;
   };
   const waitStatus = () => ({ what: `${kind} ${name} to be gone`, show: `n3xctl ${kind} show ${name}` });
-  await follow(context, deadline, waitStatus, check);
+  await pollWithProgress(context, deadline, waitStatus, check);
 }

@@ -7,7 +7,7 @@ import { CommandFailure } from '../output/error-report.ts';
 import { Deadline } from '../sdk/client/deadline.ts';
 import { eachHost } from '../sdk/client/each-host.ts';
 import { printable } from '../sdk/texts/printable.ts';
-import { follow, isTransient } from './poll.ts';
+import { isTransient, pollWithProgress } from './poll.ts';
 
 /** The flag of the verbs that wait for hosts. */
 export interface WaitFlag {
@@ -58,7 +58,7 @@ export async function waitForHosts(
     const details = { hosts: Object.fromEntries(open) };
     return { what: `${title} on ${named.join(', ')}${more}`, show: 'n3xctl host list', details };
   };
-  await follow(context, deadline, waitStatus, async () => {
+  await pollWithProgress(context, deadline, waitStatus, async () => {
     await eachHost([...open.keys()], async (name) => {
       const progress = await ask(context, deadline, name, subject);
       if (progress?.state === 'done') open.delete(name);

@@ -5,7 +5,7 @@ import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import { Deadline } from '../sdk/client/deadline.ts';
 import { printable } from '../sdk/texts/printable.ts';
-import { follow } from './poll.ts';
+import { pollWithProgress } from './poll.ts';
 
 /** Default time limits in ms: for an image, and for deleting one that has failed. */
 const IMAGE_MS = 24 * 3_600_000;
@@ -24,7 +24,7 @@ export function waitForImage(context: Context, asked: ImageView): Promise<ImageV
   const deadline = context.deadline(IMAGE_MS);
   let image = asked;
   const waitStatus = () => ({ what: `image ${name} (${printable(image.message)})`, show: `n3xctl image show ${name}` });
-  return follow(context, deadline, waitStatus, async () => {
+  return pollWithProgress(context, deadline, waitStatus, async () => {
     const request = { deadline, signal: context.terminal.interrupted, params: { name }, query: {} };
     image = await context.call('getImage', request);
     if (image.id !== id) throw new CommandFailure(ERROR_CODES.conflict, `image ${name} was replaced meanwhile`);

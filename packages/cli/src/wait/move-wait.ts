@@ -7,7 +7,7 @@ import { CommandFailure } from '../output/error-report.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
 import { arrivalOf, arrivalText, moveText } from '../sdk/texts/move-text.ts';
 import { reportKills } from './kills.ts';
-import { follow } from './poll.ts';
+import { pollWithProgress } from './poll.ts';
 import { stateText } from './vm-goal.ts';
 
 /** How far the move is. `before` is the VM when the move began. */
@@ -62,7 +62,10 @@ export async function waitForMove(context: Context, before: VmView, deadline: De
     }
   };
   const waitStatus = () => ({ what: `vm ${name} to move (${stateText(last)})`, show: `n3xctl vm show ${name}` });
-  const vm = await follow(context, deadline, waitStatus, check, { label: name, line: () => moveLine(before, last) });
+  const vm = await pollWithProgress(context, deadline, waitStatus, check, {
+    label: name,
+    line: () => moveLine(before, last),
+  });
   await reportKills(context, new Set([name]), before.modifiedIndex);
   return vm;
 }

@@ -38,8 +38,8 @@ export function poll<T>(context: Context, wait: Poll<T>): Promise<T> {
   return orInterrupted(context, checkUntil(wait, context.terminal.interrupted), wait.waitStatus);
 }
 
-/** Settings of {@link follow}. */
-export interface FollowOptions {
+/** Settings of {@link pollWithProgress}. */
+export interface ProgressOptions {
   /** The progress line after a check without a result. Default: `waiting for` and the status. */
   readonly line?: () => string;
   /** Names the object in front of a transient error. */
@@ -49,12 +49,12 @@ export interface FollowOptions {
 }
 
 /** Like {@link poll}, with a progress line. */
-export function follow<T>(
+export function pollWithProgress<T>(
   context: Context,
   deadline: Deadline,
   waitStatus: () => WaitStatus,
   check: () => Promise<T | undefined>,
-  { line = () => `waiting for ${waitStatus().what}`, label, pauseMs = PAUSE_MS }: FollowOptions = {},
+  { line = () => `waiting for ${waitStatus().what}`, label, pauseMs = PAUSE_MS }: ProgressOptions = {},
 ): Promise<T> {
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   const checkAndShow = async (): Promise<T | undefined> => {

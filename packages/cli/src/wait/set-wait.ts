@@ -6,7 +6,7 @@ import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
 import { reportKills } from './kills.ts';
-import { follow } from './poll.ts';
+import { pollWithProgress } from './poll.ts';
 
 const LINEARIZABLE = { consistency: 'linearizable' } as const;
 
@@ -43,7 +43,7 @@ export async function waitForSet(context: Context, wanted: SetView, deadline: De
   };
   const waitStatus = () => ({ what: `set ${name} (${last.waitsFor})`, show: `n3xctl vm show ${name}` });
   const line = () => `${name}: ${last.ready} of ${last.replicas} ready, ${last.updated} updated: ${last.waitsFor}`;
-  const set = await follow(context, deadline, waitStatus, check, { label: name, line });
+  const set = await pollWithProgress(context, deadline, waitStatus, check, { label: name, line });
   await reportKills(context, membersOf(wanted), wanted.modifiedIndex);
   return set;
 }
@@ -68,6 +68,6 @@ export async function waitForSetGone(context: Context, set: SetView, index: numb
   };
   const waitStatus = () => ({ what: `set ${name} to be gone`, show: `n3xctl vm show ${name}` });
   const line = () => `${name}: ${last.members.length} VMs left`;
-  await follow(context, deadline, waitStatus, check, { label: name, line });
+  await pollWithProgress(context, deadline, waitStatus, check, { label: name, line });
   await reportKills(context, membersOf(set), index);
 }

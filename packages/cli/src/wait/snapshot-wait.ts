@@ -6,13 +6,13 @@ import { CommandFailure } from '../output/error-report.ts';
 import { snapshotTitle } from '../output/snapshot-text.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
 import { printable } from '../sdk/texts/printable.ts';
-import { follow } from './poll.ts';
+import { pollWithProgress } from './poll.ts';
 
 /** Gives the snapshot once it is taken. Rejects with `CommandFailure` when its host cannot take it. */
 export function waitForSnapshot(context: Context, asked: SnapshotView, deadline: Deadline): Promise<SnapshotView> {
   const { id } = asked;
   const waitStatus = () => ({ what: snapshotTitle(asked), show: `n3xctl volume snapshot show ${id}` });
-  return follow(context, deadline, waitStatus, async () => {
+  return pollWithProgress(context, deadline, waitStatus, async () => {
     const request = { deadline, signal: context.terminal.interrupted, params: { ref: id }, query: {} };
     const snapshot = await context.call('getSnapshot', request);
     if (snapshot.failure === null) return snapshot.state === 'pending' ? undefined : snapshot;

@@ -3,7 +3,7 @@ import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
-import { follow } from './poll.ts';
+import { pollWithProgress } from './poll.ts';
 
 /** Default time limit in ms of a command that copies the data of a VM. */
 export const TRANSFER_TIMEOUT_MS = 24 * 3_600_000;
@@ -11,7 +11,7 @@ export const TRANSFER_TIMEOUT_MS = 24 * 3_600_000;
 /** Waits until the data of a VM has become volumes, or has gone back. Rejects with `CommandFailure` if that fails. */
 export async function waitForTransfer(context: Context, name: string, deadline: Deadline): Promise<VmView> {
   const status = () => ({ what: `the transfer of the data of vm ${name}`, show: `n3xctl vm show ${name}` });
-  const vm = await follow(context, deadline, status, async () => {
+  const vm = await pollWithProgress(context, deadline, status, async () => {
     const now = await context.call('getVm', { params: { name }, query: { consistency: 'linearizable' } });
     return now.volumeTransfer === undefined ? now : undefined;
   });

@@ -44,8 +44,8 @@ export async function waitForVm(context: Context, wait: VmWait): Promise<VmView>
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   const limit = wait.deadline.signal();
   const signal = AbortSignal.any([limit.signal, context.terminal.interrupted]);
-  const follower = new VmFollower(context, wait, progress, signal);
-  const vm = await orInterrupted(context, follower.run(), () => follower.waitStatus()).finally(() => {
+  const poller = new VmPoller(context, wait, progress, signal);
+  const vm = await orInterrupted(context, poller.run(), () => poller.waitStatus()).finally(() => {
     limit.stop();
     progress.stop();
   });
@@ -61,7 +61,7 @@ export async function bootedIf(context: Context, waits: boolean | undefined, vm:
   return await waitForVm(context, { goal: 'running', vm, deadline: context.deadline(WAIT_TIMEOUT_MS) });
 }
 
-class VmFollower {
+class VmPoller {
   readonly #context: Context;
   readonly #wait: VmWait;
   readonly #progress: Progress;

@@ -6,7 +6,7 @@ import { CommandFailure } from '../output/error-report.ts';
 import { copiedText } from '../output/volume-text.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
 import { printable } from '../sdk/texts/printable.ts';
-import { follow } from './poll.ts';
+import { pollWithProgress } from './poll.ts';
 
 /** Gives the volume once it is on its new host, or in its new pool. Rejects with `CommandFailure` if the move fails or is cancelled. */
 export async function waitForVolumeMove(context: Context, volume: VolumeView, deadline: Deadline): Promise<VolumeView> {
@@ -29,13 +29,16 @@ export async function waitForVolumeMove(context: Context, volume: VolumeView, de
     what: `${label} to move to ${to} (${copiedText(last)})`,
     show: `n3xctl volume show ${uid}`,
   });
-  return await follow(context, deadline, waitStatus, check, { label, line: () => `${label}: ${copiedText(last)}` });
+  return await pollWithProgress(context, deadline, waitStatus, check, {
+    label,
+    line: () => `${label}: ${copiedText(last)}`,
+  });
 }
 
 /** Gives the volume once it and the other volumes of its VM have their new peer, and that is in sync. */
 export function waitForPeer(context: Context, { uid, vm }: VolumeView, deadline: Deadline): Promise<VolumeView> {
   const waitStatus = () => ({ what: `the new peer of volume ${uid} to be in sync`, show: `n3xctl volume show ${uid}` });
-  return follow(context, deadline, waitStatus, async () => {
+  return pollWithProgress(context, deadline, waitStatus, async () => {
     const request = { deadline, signal: context.terminal.interrupted, query: {} };
     const volume = await context.call('getVolume', { ...request, params: { ref: uid } });
     const all =
@@ -57,7 +60,7 @@ export function waitForVolumeWork(
 ): Promise<VolumeView> {
   const show = `n3xctl volume show ${uid}`;
   const waitStatus = () => ({ what: `volume ${uid} to be ${done}`, show });
-  return follow(context, deadline, waitStatus, async () => {
+  return pollWithProgress(context, deadline, waitStatus, async () => {
     const request = { deadline, signal: context.terminal.interrupted, params: { ref: uid }, query: {} };
     const volume = await context.call('getVolume', request);
     const open = volume[work];

@@ -318,7 +318,7 @@ function growthNeeds(state: ClusterState, name: string, replicas: number): Need[
 }
 
 /** The checks and tests that a schedule begins with these settings. A check locks a target of all projects. */
-function followUpNeeds(state: ClusterState, name: string, settings: ScheduleSettings): Need[] {
+function maintenanceNeeds(state: ClusterState, name: string, settings: ScheduleSettings): Need[] {
   const { verifyDays, testDays, select } = settings;
   const old = state.table('backupschedule').get(name)?.settings;
   const project = projectOf(name);
@@ -361,7 +361,7 @@ function indirectNeeds(state: ClusterState, command: Command): Need[] {
     case 'volumeGrow':
       return ofVolumes(volumeOf(state, command.uid)?.vm?.name);
     case 'backupScheduleAdd':
-      return followUpNeeds(state, command.name, command.settings);
+      return maintenanceNeeds(state, command.name, command.settings);
     // The schedule may also have backups of VMs that are gone.
     case 'backupScheduleSet': {
       const schedule = state.table('backupschedule').get(command.name);
@@ -371,7 +371,7 @@ function indirectNeeds(state: ClusterState, command: Command): Need[] {
         because: 'The schedule would keep fewer',
       };
       if (schedule === undefined) return [];
-      const needs = followUpNeeds(state, command.name, changedSettings(schedule.settings, command.changes));
+      const needs = maintenanceNeeds(state, command.name, changedSettings(schedule.settings, command.changes));
       return keepsFewerBackups(schedule, command.changes) ? [need, ...needs] : needs;
     }
     default:

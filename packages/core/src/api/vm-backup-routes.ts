@@ -1,7 +1,7 @@
 /** Routes of backups, exports and imports of VMs; `routes.ts` joins them with all others. */
 import { z } from 'zod';
-import { standingSchema } from '../model/backup/backup-follow-ups.ts';
 import { backupJobSchema, manifestSchema } from '../model/backup/backup-job.ts';
+import { standingSchema } from '../model/backup/backup-maintenance.ts';
 import {
   backupScheduleSchema,
   scheduleChangesSchema,

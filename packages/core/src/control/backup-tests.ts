@@ -2,7 +2,7 @@
 
 import type { BackupCommand } from '../machine/backup/commands.ts';
 import { planRestore, restoredSpec, testSpec } from '../machine/backup/draft.ts';
-import { dueTest } from '../machine/backup/follow-up-due.ts';
+import { dueTest } from '../machine/backup/maintenance-due.ts';
 import { goodIn } from '../machine/backup/record.ts';
 import { restoreCommand } from '../machine/backup/restore-command.ts';
 import { splitVolumes } from '../machine/backup/save.ts';

@@ -1,14 +1,14 @@
 /**
  * The leader's controller of backups. It ends the jobs of lost hosts, deletes needless snapshots, replaces lost ones, has
- * untidy targets pruned, starts the follow-ups of schedules, and reports overdue backups.
+ * untidy targets pruned, starts the maintenance tasks of schedules, and reports overdue backups.
  * Each host asks for its own scheduled backups.
  */
 import { type BackoffLimits, backoffDelay } from '../base/backoff.ts';
 import { needlessSnapshots } from '../machine/backup/bases.ts';
 import type { BackupCommand } from '../machine/backup/commands.ts';
 import { ABANDONED_MS, abandonedJobs, GONE_MS, isNewlyOverdue } from '../machine/backup/due.ts';
-import { awaitsCopy, displacedChecks, dueFollowUp } from '../machine/backup/follow-up-due.ts';
 import { dueRenewal } from '../machine/backup/lost-snapshot.ts';
+import { awaitsCopy, displacedChecks, dueMaintenance } from '../machine/backup/maintenance-due.ts';
 import { hasPrune } from '../machine/backup/prunes.ts';
 import { activeJobs } from '../machine/backup/queue.ts';
 import { staleUnfinished } from '../machine/backup/unfinished.ts';
@@ -83,12 +83,12 @@ function hostFor(state: ClusterState, first: string, target: string, selfId: num
   return hostIds.sort((a, b) => failedIndex(a) - failedIndex(b))[0] ?? selfId;
 }
 
-function* planFollowUps(state: ClusterState, { selfId, wallMs }: View): Generator<Decision> {
+function* planMaintenance(state: ClusterState, { selfId, wallMs }: View): Generator<Decision> {
   for (const schedule of state.table('backupschedule').all()) {
     const { name, settings } = schedule;
     const test = planTest(state, schedule, wallMs);
     if (test !== undefined) yield decide(`backupTestDue/${name}`, test);
-    const due = dueFollowUp(state, schedule, wallMs);
+    const due = dueMaintenance(state, schedule, wallMs);
     if (due === undefined) continue;
     const on = hostFor(state, settings.target, due.target, selfId);
     yield decide(`backupFollowUp/${name}`, { type: 'backupFollowUp', schedule: name, on });
@@ -116,7 +116,7 @@ export class BackupControl {
       ...planRenewals(state, view.wallMs),
       ...planSweep(state, nowMs, view),
       ...this.#planPrunes(state, nowMs, view.selfId),
-      ...planFollowUps(state, view),
+      ...planMaintenance(state, view),
     ];
     if (nowMs - this.#overdueMs < OVERDUE_MS) return decisions;
     this.#overdueMs = nowMs;

@@ -150,7 +150,7 @@ export class HostLoop {
       propose: offer,
       send: (to, message) => this.#relays.send(to, message),
       proveLeadership: () => this.#proveLeadership(),
-      isPaced: () => this.#relays.following?.isInCrowd === true,
+      isPaced: () => this.#relays.client?.isInCrowd === true,
       isOverloaded: () => this.#overload.isOn,
     });
     this.#control = new LeaderControl(options, this.#own, this.#heard, this.#leases, this.#overload);
@@ -215,7 +215,7 @@ export class HostLoop {
     return {
       role: node.role,
       leaderId: this.#leader,
-      relayId: this.#relays.following?.choice.relay,
+      relayId: this.#relays.client?.choice.relay,
       term: node.term,
       commitIndex: node.committed,
       appliedIndex: applied.index,
@@ -248,7 +248,7 @@ export class HostLoop {
     return this.#consensus.load.isHigh;
   }
 
-  /** Whether this host follows the input `runAlone`. Check it after a {@link flush}. */
+  /** Whether this host obeys the input `runAlone`. Check it after a {@link flush}. */
   get runsAlone(): boolean {
     return this.#alone.isOrdered;
   }
@@ -350,7 +350,7 @@ export class HostLoop {
       const lease = this.#leases.view(state, runsAlone);
       this.#workers.run({ state, current, alone, isLeader, nowMs: this.#nowMs, wallMs: this.#wallMs, lease });
     }
-    this.#leases.run(state, this.#relays.following?.lastLeader ?? this.#leader, current, runsAlone);
+    this.#leases.run(state, this.#relays.client?.lastLeader ?? this.#leader, current, runsAlone);
     this.#address.run(state.cluster?.settings.address || undefined, isLeader, this.#leases.nowMs);
     if (this.#quorum.isThere && (this.#own.hasQueued || this.#commands.hasUnproposed)) this.#propose();
     this.#askReads();
@@ -373,7 +373,7 @@ export class HostLoop {
     const { proposalRetryMs, noQuorumGraceMs } = this.#options;
     this.#commands.proposeAgain(nowMs - proposalRetryMs);
     this.#reads.askAgain(nowMs - proposalRetryMs);
-    this.#own.expire((this.#relays.following?.caughtUpMs ?? nowMs) - 2 * proposalRetryMs);
+    this.#own.expire((this.#relays.client?.caughtUpMs ?? nowMs) - 2 * proposalRetryMs);
     const refusal = this.#own.refusals.review(this.state, this.#options.hostId, nowMs);
     if (refusal !== undefined && this.#current === 'yes') this.#own.offer(refusal.type, refusal, nowMs);
     this.#introductions.tick(this.state, nowMs);
@@ -440,7 +440,7 @@ export class HostLoop {
   }
 
   get #leader(): NodeId {
-    return this.#relays.following?.leader ?? this.#quorum.leader(this.#consensus, this.#nowMs);
+    return this.#relays.client?.leader ?? this.#quorum.leader(this.#consensus, this.#nowMs);
   }
 
   #judgeQuorum(): void {
@@ -490,7 +490,7 @@ export class HostLoop {
 
   #propose(): void {
     propose({
-      consensus: this.#relays.following ?? this.#relays.intake ?? this.#consensus,
+      consensus: this.#relays.client ?? this.#relays.intake ?? this.#consensus,
       state: this.state,
       topology: this.#introductions.topology,
       own: this.#own,
@@ -507,7 +507,7 @@ export class HostLoop {
     if (!this.#reads.ready || !this.#quorum.isThere) return;
     const context = `${this.#options.hostId}.${this.#options.bootId}.${this.#readSequence++}`;
     this.#reads.ask(context, this.#nowMs);
-    (this.#relays.following ?? this.#consensus).readIndex(context);
+    (this.#relays.client ?? this.#consensus).readIndex(context);
   }
 
   #batchApplied(meta: SnapshotMeta): void {

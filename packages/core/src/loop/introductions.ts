@@ -1,6 +1,6 @@
 /**
  * Decides which peers this host talks to: the members in its state, and members that others have introduced while the
- * state is older. In the same way it decides which of them may lead, and which follow a relay.
+ * state is older. In the same way it decides which of them may lead, and which use a relay.
  */
 
 import { same } from '../machine/state/difference.ts';
@@ -56,7 +56,7 @@ export class Introductions {
     this.#transport = transport;
   }
 
-  /** Who follows a relay, as of the last {@link update}. A change replaces the object. */
+  /** Who uses a relay, as of the last {@link update}. A change replaces the object. */
   get topology(): Topology {
     return this.#topology;
   }

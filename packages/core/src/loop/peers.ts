@@ -13,7 +13,7 @@ export interface Introduced {
   readonly from: NodeId;
   /** The members that may lead. Absent if all may. */
   readonly leaders?: readonly NodeId[];
-  /** Set if this host follows a relay. `members` then has only the relays. */
+  /** Set if this host uses a relay. `members` then has only the relays. */
   readonly isRelayed?: true;
 }
 

@@ -26,7 +26,7 @@ export function isPlausible(message: PeerMessage, term: Term, index: LogIndex): 
     case 'confirm':
     case 'leaseGrant':
       return message.index <= index + LEAP_MAX;
-    case 'follow':
+    case 'subscribe':
       return message.applied <= index + LEAP_MAX;
     case 'resync':
       return isPlausible(message.message, term, index);

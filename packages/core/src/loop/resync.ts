@@ -103,8 +103,8 @@ interface Incoming {
 export class ResyncTarget {
   readonly #parts: ResyncParts;
   #incoming: Incoming | undefined;
-  /** Index of the request that this host has followed, until the log knows that. */
-  #followed: LogIndex | undefined;
+  /** Index of the request that this host has obeyed, until the log knows that. */
+  #obeyed: LogIndex | undefined;
   #nowMs = 0;
 
   constructor(parts: ResyncParts) {
@@ -117,7 +117,7 @@ export class ResyncTarget {
   }
 
   received(from: NodeId, chunk: SnapshotChunk): void {
-    if (this.#followed !== undefined || this.#incoming?.complete) return;
+    if (this.#obeyed !== undefined || this.#incoming?.complete) return;
     const receiver = this.#incoming?.receiver ?? new SnapshotReceiver();
     const { ack, complete } = receiver.receive(from, chunk);
     if (ack === null) return;
@@ -127,7 +127,7 @@ export class ResyncTarget {
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    if (this.#followed !== undefined) this.#report(this.#followed);
+    if (this.#obeyed !== undefined) this.#report(this.#obeyed);
     if (this.#incoming === undefined) return;
     const { complete, index, heardMs } = this.#incoming;
     const { consensus, journal } = this.#parts;
@@ -152,7 +152,7 @@ export class ResyncTarget {
     if (!resyncSources(fresh.state, self).includes(from)) return 'no request names its sender as a source';
     consensus.replaceRecords(fresh.changes);
     replica.replace(fresh.state);
-    this.#followed = self?.divergence?.resync?.index;
+    this.#obeyed = self?.divergence?.resync?.index;
     journal.log('info', 'resync.taken', { from, index: fresh.state.index });
     this.#parts.replaced();
     return undefined;
@@ -160,7 +160,7 @@ export class ResyncTarget {
 
   #report(index: LogIndex): void {
     const { hostId, consensus, replica } = this.#parts;
-    if (replica.state.host(hostId)?.divergence?.resync?.index !== index) this.#followed = undefined;
+    if (replica.state.host(hostId)?.divergence?.resync?.index !== index) this.#obeyed = undefined;
     else if (!consensus.isReplacingState) this.#parts.offer('hostResynced', { type: 'hostResynced', hostId, index });
   }
 }

@@ -53,7 +53,7 @@ export class Screening {
     if (introductions.mayLead(replica.state, from)) return message;
     // `Introductions` decides whom it believes.
     if (message.type === 'members' || message.type === 'leaseRenew' || message.type === 'snapshotAck') return message;
-    if (message.type === 'follow') return message;
+    if (message.type === 'subscribe') return message;
     if (message.type === 'resync' && message.message.type === 'snapshotAck') return message;
     const passed = message.type === 'raft' ? this.#ofFollower(from, message.message, nowMs) : undefined;
     if (passed !== undefined) return { type: 'raft', message: passed };

@@ -6,7 +6,7 @@ import type { ConfState, NodeId } from '../raft/types.ts';
 export interface LoopStatus {
   readonly role: 'follower' | 'preCandidate' | 'candidate' | 'leader';
   readonly leaderId: NodeId;
-  /** The server that this agent follows or tries, in a large cluster. */
+  /** The server that this agent uses as its relay, or tries, in a large cluster. */
   readonly relayId?: NodeId | undefined;
   readonly term: number;
   readonly commitIndex: number;

@@ -33,7 +33,7 @@ export function targetNotes(state: ClusterState, { name, settings }: BackupTarge
   return notes;
 }
 
-function* endedFollowUps({ settings: old }: BackupSchedule, { settings }: BackupSchedule): Generator<Note> {
+function* endedMaintenance({ settings: old }: BackupSchedule, { settings }: BackupSchedule): Generator<Note> {
   if (!targetsOf(settings).includes(old.target))
     yield {
       code: 'BackupsEnd',
@@ -74,7 +74,7 @@ export function targetSecretsNotes(before: BackupTarget, { recipient, settings }
 
 /** For a new or changed schedule. */
 export function scheduleNotes(state: ClusterState, before: BackupSchedule | undefined, after: BackupSchedule): Note[] {
-  const notes = before === undefined ? [] : [...endedFollowUps(before, after)];
+  const notes = before === undefined ? [] : [...endedMaintenance(before, after)];
   if (before !== undefined && keepsFewerBackups(before, after.settings))
     notes.push({ code: 'BackupsExpireSooner', message: 'it deletes its existing backups sooner' });
   const all = [...vmsOfProject(state, projectOf(after.name))];

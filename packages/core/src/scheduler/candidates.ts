@@ -340,14 +340,14 @@ class ByLooking implements Candidates {
 
   best(vm: Vm): Host | undefined {
     const { near } = vm.spec.placement;
-    const mustFollow = near?.map((label) => inProject(vm, label)).find((label) => this.#loads.placed(label) > 0);
+    const affinityLabel = near?.map((label) => inProject(vm, label)).find((label) => this.#loads.placed(label) > 0);
     const needs = needsOf(vm);
     this.#fitting = [];
     this.#excluded = new Exclusions();
     for (const host of this.#hosts) {
       // Most hosts lack the VMs that this one must be near, and one cheap check shows it.
       const load = this.#loads.of(host.id);
-      const isAlone = mustFollow !== undefined && load.count(mustFollow) === 0;
+      const isAlone = affinityLabel !== undefined && load.count(affinityLabel) === 0;
       const against = isAlone ? ALONE : misfitsOf(needs, host, this.#loads, load);
       if (against.length === 0) this.#fitting.push(host);
       else this.#excluded.add(against);

@@ -109,7 +109,7 @@ const grant = fc.record(
 const report = fc.record({ id, applied: count, renewal }, { ...plain, requiredKeys: ['id', 'applied'] });
 const relay: fc.Arbitrary<PeerMessage> = fc.oneof(
   fc.record(
-    { type: fc.constant('follow'), applied: count, wants: fc.constantFrom(...WANTS), beat: count, read: context },
+    { type: fc.constant('subscribe'), applied: count, wants: fc.constantFrom(...WANTS), beat: count, read: context },
     plain,
   ),
   fc.record({ type: fc.constant('confirm'), beat: count, read: context, index: count, leader: id }, plain),

@@ -64,8 +64,8 @@ function fieldsOf(message: PeerMessage): readonly Field[] {
       ];
     case 'slowLeader':
       return [MESSAGE_CODES.slowLeader, message.term, message.round, message.isAnswer];
-    case 'follow':
-      return [MESSAGE_CODES.follow, message.applied, WANTS.indexOf(message.wants), message.beat, message.read];
+    case 'subscribe':
+      return [MESSAGE_CODES.subscribe, message.applied, WANTS.indexOf(message.wants), message.beat, message.read];
     case 'confirm':
       return [MESSAGE_CODES.confirm, message.beat, message.read, message.index, message.leader];
     case 'feed':

@@ -68,7 +68,7 @@ export interface MembersMessage {
   readonly members: readonly PeerAddress[];
   /** The members that may lead. Only in a cluster that confines its agents, so older builds never get it. */
   readonly leaders?: readonly NodeId[];
-  /** The receiver follows a relay. `members` then has only the relays. */
+  /** The receiver uses a relay. `members` then has only the relays. */
   readonly isRelayed?: true;
 }
 
@@ -111,8 +111,8 @@ export type LeaseMessage = LeaseRenewMessage | LeaseGrantMessage;
 export const WANTS = ['nothing', 'next', 'again'] as const;
 
 /** From an agent to a relay. */
-export interface FollowMessage {
-  readonly type: 'follow';
+export interface SubscribeMessage {
+  readonly type: 'subscribe';
   readonly applied: LogIndex;
   readonly wants: (typeof WANTS)[number];
   /** Number of a heartbeat that the relay should confirm; 0 for none. */
@@ -159,7 +159,7 @@ export interface GrantsMessage {
 }
 
 /** Messages between an agent, its relay and the leader. Sent only from command format 6 on. */
-export type RelayMessage = FollowMessage | ConfirmMessage | FeedMessage | ReportsMessage | GrantsMessage;
+export type RelayMessage = SubscribeMessage | ConfirmMessage | FeedMessage | ReportsMessage | GrantsMessage;
 
 /** A voter asks another whether it also gets its leases late. Only agreement is answered. Sent only from command format 6 on. */
 export interface SlowLeaderMessage {

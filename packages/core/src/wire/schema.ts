@@ -47,7 +47,7 @@ export const MESSAGE_CODES = {
   leaseRenew: 67,
   leaseGrant: 68,
   relays: 69,
-  follow: 70,
+  subscribe: 70,
   confirm: 71,
   feed: 72,
   reports: 73,
@@ -164,7 +164,7 @@ function readMessage(r: PayloadReader, code: number, fields: number): PeerMessag
   if (code === MESSAGE_CODES.leaseRenew) return readRenewal(r, fields);
   if (code === MESSAGE_CODES.leaseGrant) return readGrant(r, fields);
   if (code === MESSAGE_CODES.slowLeader) return readSlowLeader(r, fields);
-  if (code >= MESSAGE_CODES.follow) return readRelay(r, code, fields);
+  if (code >= MESSAGE_CODES.subscribe) return readRelay(r, code, fields);
   const least = RAFT_FIELDS[code] ?? unknownCode(code);
   const optional = fields - least;
   if (optional !== 0 && optional !== OPTIONAL_FIELDS[code]) expectFields(fields, least);
@@ -207,9 +207,9 @@ function readAddressedGrant(r: PayloadReader): { to: NodeId; grant: LeaseGrantMe
 
 function readRelay(r: PayloadReader, code: number, fields: number): RelayMessage {
   switch (code) {
-    case MESSAGE_CODES.follow:
+    case MESSAGE_CODES.subscribe:
       expectFields(fields, 4);
-      return { type: 'follow', applied: r.uint(), wants: readCode(r, WANTS), beat: r.uint(), read: readContext(r) };
+      return { type: 'subscribe', applied: r.uint(), wants: readCode(r, WANTS), beat: r.uint(), read: readContext(r) };
     case MESSAGE_CODES.confirm:
       expectFields(fields, 4);
       return { type: 'confirm', beat: r.uint(), read: readContext(r), index: r.uint(), leader: r.positive() };

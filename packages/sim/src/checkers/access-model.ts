@@ -105,7 +105,7 @@ export class AccessModel {
   }
 
   /** A command has made a change. `atMs` is the wall time of its proposal. */
-  follow(index: number, atMs: number, sender: Sender, command: Command): void {
+  apply(index: number, atMs: number, sender: Sender, command: Command): void {
     const end = (matches: (key: Credential, id: string) => boolean): void => {
       for (const [id, key] of this.#keys) if (matches(key, id)) key.endedAt ??= index;
     };

@@ -76,7 +76,7 @@ export class AccessRules {
     // A repeated request has the result of an earlier index.
     if (sender === undefined || result.index !== index) return;
     if (sender === 'socket') {
-      if (result.ok && result.changed) this.#model.follow(index, atMs, sender, command);
+      if (result.ok && result.changed) this.#model.apply(index, atMs, sender, command);
       return;
     }
     const forbidden = this.#model.whyOut(sender, atMs) ?? this.#lacks(sender, this.#needs(sender, command));
@@ -94,7 +94,7 @@ export class AccessRules {
     if (!result.changed) return;
     refuse(NO_ESCALATION, this.#whyTooMuch(sender, command));
     const { admins } = this.#model;
-    this.#model.follow(index, atMs, sender, command);
+    this.#model.apply(index, atMs, sender, command);
     if (admins > 0 && this.#model.admins === 0) refuse(LAST_ADMIN, 'it removed the last admin');
     this.counts.permittedChanges++;
     if (command.type === 'keyLogin') this.counts.logins++;

@@ -4,8 +4,8 @@ import { jobInTheWay } from '@n3x/core/machine/backup/turns';
 import { snapshotProblem } from '@n3x/core/machine/snapshot/request';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
-import type { Attempts, FollowUp } from '@n3x/core/model/backup/backup-follow-ups';
 import { isActive } from '@n3x/core/model/backup/backup-job';
+import type { Attempts, MaintenanceTask } from '@n3x/core/model/backup/backup-maintenance';
 import type { BackupSchedule } from '@n3x/core/model/backup/backup-schedule';
 import type { Kept, Repository } from '../world/repository.ts';
 
@@ -47,20 +47,20 @@ export function whySchedulesNotDone({ state, repository, isFresh }: BackupScene)
 }
 
 /** A test may fail, for example for lack of room. A VM that has changed waits for its next backup. */
-function isUpToDate({ state, wallMs }: BackupScene, schedule: BackupSchedule, followUp: FollowUp): boolean {
+function isUpToDate({ state, wallMs }: BackupScene, schedule: BackupSchedule, task: MaintenanceTask): boolean {
   const { verifyDays = 0, testDays = 0 } = schedule.settings;
   const isRecent = (days: number, atMs = 0): boolean => Math.abs(wallMs - atMs) <= days * 86_400_000;
-  if (followUp.type === 'copy') return followUp.behindIndex === undefined;
-  if (followUp.type === 'verify') return isRecent(verifyDays, followUp.passedAtMs);
+  if (task.type === 'copy') return task.behindIndex === undefined;
+  if (task.type === 'verify') return isRecent(verifyDays, task.passedAtMs);
   return [...state.vms()].every((vm) => {
     const test: Attempts = vm.backups?.schedules.find((one) => one.schedule === schedule.name)?.test ?? {};
-    const isSaved = vm.backups?.good.some((one) => one.target === followUp.target && one.generation === vm.generation);
+    const isSaved = vm.backups?.good.some((one) => one.target === task.target && one.generation === vm.generation);
     return !isSaved || !selects(schedule, vm) || isRecent(testDays, test.failed?.atMs ?? test.passedAtMs);
   });
 }
 
 /** A copy, check or test that has not caught up. With a silent target, the schedule must have a warning instead. */
-export function whyFollowUpsNotDone(scene: BackupScene): string | undefined {
+export function whyMaintenanceNotDone(scene: BackupScene): string | undefined {
   const { state, repository, wallMs } = scene;
   for (const schedule of state.table('backupschedule').all()) {
     const { name, settings, followUps = [] } = schedule;

@@ -25,7 +25,7 @@ import {
 import type { Kept, Repository } from '../world/repository.ts';
 import { rule } from '../world/rule.ts';
 import type { RepositoryObserver } from '../world/simulated-backups.ts';
-import { checkFollowUps, newestStateIn } from './backup-follow-ups.ts';
+import { checkMaintenance, newestStateIn } from './backup-maintenance.ts';
 import { LongBackups } from './long-backups.ts';
 import { checkRestoredInPlace } from './restores.ts';
 import { checkStateForgotten, checkStateSaved } from './saved-states.ts';
@@ -186,7 +186,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     if (!isActive(job)) this.#checkInPlace(state, job, changes);
     if (job.state === 'done') this.#done.add(job.name);
     if (job.state === 'done' && job.type === 'test' && job.schedule !== undefined) this.counts.scheduledTests += 1;
-    checkFollowUps(state, job, changes, {
+    checkMaintenance(state, job, changes, {
       repository: this.#repository,
       owed: (schedule) => this.#owed(schedule),
       stateIndex: this.#asked.get(job.name)?.stateIndex ?? 0,

@@ -87,10 +87,10 @@ export class OpenVolumes implements WorldObserver {
   settled({ loop }: ObservedHost): void {
     if (loop === undefined || loop.state.index <= this.#index) return;
     this.#index = loop.state.index;
-    for (const vm of loop.state.vms()) this.#follow(vm);
+    for (const vm of loop.state.vms()) this.#track(vm);
   }
 
-  #follow({ uid, foundVolumes, moving }: Vm): void {
+  #track({ uid, foundVolumes, moving }: Vm): void {
     const differing = this.#differing.get(uid);
     if (foundVolumes === undefined) {
       if (differing?.isNamed && this.#differing.delete(uid)) this.counts.differencesResolved++;

@@ -94,9 +94,9 @@ export class OwnDataRules implements WorldObserver {
       const guest = this.#guest(vm.name);
       const before = guest.paths;
       guest.paths = new Map(vmVolumes(vm).map(({ uid, declared }) => [uid, declared?.path ?? '']));
-      if (applied !== undefined) this.#followCommand(vm, applied.proposal.command, before);
-      this.#followRenames(guest, before);
-      followSpec(guest, vm);
+      if (applied !== undefined) this.#trackCommand(vm, applied.proposal.command, before);
+      this.#trackRenames(guest, before);
+      trackSpec(guest, vm);
       if ((state.cluster?.commandFormat ?? 0) < PROTECTS_MODULES && vm.spec.source.kind === 'inline') {
         const home = isLeaving(vm) ? undefined : (vm.assignment ?? vm.takenFrom);
         // The cancellation of a move brings no files back.
@@ -106,7 +106,7 @@ export class OwnDataRules implements WorldObserver {
   }
 
   /** A volume keeps its data under another path. */
-  #followRenames({ data, paths }: Guest, before: Guest['paths']): void {
+  #trackRenames({ data, paths }: Guest, before: Guest['paths']): void {
     for (const [uid, path] of paths) {
       const former = before.get(uid) ?? path;
       if (former === path) continue;
@@ -118,7 +118,7 @@ export class OwnDataRules implements WorldObserver {
     }
   }
 
-  #followCommand(vm: Vm, command: Command, before: Guest['paths']): void {
+  #trackCommand(vm: Vm, command: Command, before: Guest['paths']): void {
     const { data, paths } = this.#guest(vm.name);
     // The user chooses other data for a path. S5 checks that a volume has its own.
     if (command.type === 'volumeDetach') data.delete(before.get(command.uid) ?? '');
@@ -211,7 +211,7 @@ export class OwnDataRules implements WorldObserver {
 }
 
 /** Notes what a spec gives up: all data if it is disposable, and the files that a build lacks once it has proved itself. */
-function followSpec(guest: Guest, { spec, revision }: Vm): void {
+function trackSpec(guest: Guest, { spec, revision }: Vm): void {
   guest.isDisposable ||= spec.disposable === true;
   if (revision?.restores !== undefined) guest.rolledBackAt = revision.generation;
   if (revision?.state !== 'ready') return;

@@ -36,7 +36,7 @@ export class RelayRules implements WorldObserver {
     if (message.type === 'feed') this.counts.feeds++;
     else if (message.type === 'grants') this.counts.relayedLeases += message.grants.length;
     else if (message.type === 'snapshotChunk' && message.isRelayed && message.last) this.counts.relayedSnapshots++;
-    else if (message.type === 'follow' && message.beat > 0 && this.#relayOf.get(host.id) !== to) {
+    else if (message.type === 'subscribe' && message.beat > 0 && this.#relayOf.get(host.id) !== to) {
       this.#relayOf.set(host.id, to);
       this.counts.relayChanges++;
     }

@@ -182,7 +182,7 @@ export class RolloutRules implements WorldObserver {
   applied(changes: readonly ObjectChange[]): void {
     if (changes.some(({ kind }) => kind === 'lock' || kind === 'rollouthost')) this.#shared();
     for (const { object, index } of changes) {
-      if (object?.kind === 'rollout') this.#followed(object);
+      if (object?.kind === 'rollout') this.#track(object);
       if (object?.kind !== 'rollouthost' || object.modifiedIndex !== index) continue;
       this.#cordoned(object);
       this.#builtAs(object);
@@ -214,7 +214,7 @@ export class RolloutRules implements WorldObserver {
   }
 
   /** A rollout that was taken back leaves no host on its new system, unless the host could not leave it. */
-  #followed({ name, state, hosts }: Rollout): void {
+  #track({ name, state, hosts }: Rollout): void {
     const before = this.#states.get(name);
     this.#states.set(name, state);
     if (before !== 'returning' || state !== 'aborted') return;

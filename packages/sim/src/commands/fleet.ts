@@ -7,7 +7,7 @@ import { needsThread, plantedBug, runPlanted } from './planted.ts';
 import { EXIT, type ProgramOutput } from './program-output.ts';
 import { parseCount } from './run-options.ts';
 
-/** Agents follow relays from 17 hosts on, and a cluster takes at most 1,000. */
+/** Agents use relays from 17 hosts on, and a cluster takes at most 1,000. */
 const HOSTS = { least: 17, most: 1_000 };
 
 /** Flags of `fleet`. */

@@ -107,7 +107,7 @@ export class FlightRecorder {
   /** Records an event. Call it in the order in which they happen. */
   take(atMs: number, event: TraceEvent): void {
     if (atMs > this.#toMs) return;
-    this.#follow(atMs, event);
+    this.#track(atMs, event);
     if (event.type === 'message') {
       this.#message(atMs, event);
       return;
@@ -139,7 +139,7 @@ export class FlightRecorder {
     if (this.#faults.length < KEPT_MAX) this.#faults.push(event);
   }
 
-  #follow(atMs: number, event: TraceEvent): void {
+  #track(atMs: number, event: TraceEvent): void {
     const before = 'host' in event ? this.#hosts.get(event.host) : undefined;
     switch (event.type) {
       case 'start':

@@ -35,7 +35,7 @@ export class Nemesis {
   readonly #others = new Set<() => void>();
   /** Cuts by direction. */
   readonly #cuts = new Map<string, Set<() => void>>();
-  /** Increases when everything is reverted, which cancels planned follow-ups. */
+  /** Increases when everything is reverted, which cancels the later steps of faults. */
   #era = 0;
 
   /** `tell` is called with every fault when it happens. */

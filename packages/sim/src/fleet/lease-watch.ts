@@ -1,4 +1,4 @@
-/** Follows the lease of one host from its messages, without asking its loop. A host without VMs arms no watchdog. */
+/** Tracks the lease of one host from its messages, without asking its loop. A host without VMs arms no watchdog. */
 import type { LogIndex } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 

@@ -1,4 +1,4 @@
-/** Planted bugs of agents that follow relays. */
+/** Planted bugs of agents that use relays. */
 import { bug, type Mutation } from './mutation.ts';
 
 /** The planted bugs of relays. */
@@ -92,8 +92,8 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
     'an agent takes entries from another agent',
     { budget: 30, workload: 'relay-roles', profile: 'default', hosts: 3 },
     {
-      find: "if (message.type === 'follow') return message;",
-      replace: "if (message.type === 'follow' || message.type === 'feed') return message;",
+      find: "if (message.type === 'subscribe') return message;",
+      replace: "if (message.type === 'subscribe' || message.type === 'feed') return message;",
     },
   ),
   bug(

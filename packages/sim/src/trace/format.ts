@@ -68,7 +68,7 @@ export function describeMessage(peer: PeerMessage): string {
       return `lease ${peer.sequence} granted for ${peer.holdMs} ms as of ${peer.index}`;
     case 'slowLeader':
       return `${peer.isAnswer ? 'agrees that' : 'asks whether'} the leader of term ${peer.term} is slow`;
-    case 'follow':
+    case 'subscribe':
       return `has ${peer.applied}, wants ${peer.wants}${peer.beat > 0 ? `, heartbeat ${peer.beat}` : ''}${peer.read && `, read ${peer.read}`}`;
     case 'confirm':
       return `heartbeat ${peer.beat}${peer.read && ` and read ${peer.read}`} confirmed at ${peer.index} under leader ${peer.leader}`;

@@ -1,7 +1,7 @@
 /** Finds terms and votes that are new to a disk. Every new commit position writes the same ones again. */
 import type { TraceEvent } from './event.ts';
 
-/** Follows the writes of all hosts. */
+/** Tracks the writes of all hosts. */
 export class WrittenPromises {
   readonly #last = new Map<string, { readonly term: number; readonly vote: number }>();
 

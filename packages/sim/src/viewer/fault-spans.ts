@@ -17,7 +17,7 @@ const SUDDEN = ['heal', 'mend', 'restart', 'drift', 'jump', 'join', 'remove', 'r
 /** Maximum number of spans. The earliest are dropped first. */
 const SPANS_MAX = 20_000;
 
-/** Follows the faults of a run. */
+/** Tracks the faults of a run. */
 export class FaultSpans {
   readonly #spans: FaultSpan[] = [];
 

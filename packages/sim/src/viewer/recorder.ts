@@ -249,7 +249,7 @@ function contentOf(peer: PeerMessage): Pick<Row<'messages'>, 'term' | 'index' | 
       return { term: 0, index: peer.index, a: peer.sequence, b: peer.holdMs };
     case 'feed':
       return { term: peer.term, index: peer.after, a: peer.entries.length, b: 0 };
-    case 'follow':
+    case 'subscribe':
     case 'confirm':
     case 'reports':
     case 'grants':

@@ -30,7 +30,7 @@ export interface RunFate extends Omit<VmFate, 'outcome' | 'isLive'>, Pick<VmAnsw
 }
 
 /** A VM that the event concerns. */
-interface Followed {
+interface Tracked {
   downSinceMs: number | undefined;
   downMs: number;
   /** Whether a live migration has paused its guest. */
@@ -52,7 +52,7 @@ export class Run {
   /** Called when a machine loses its power or reboots. */
   onPowerOff: (host: ObservedHost) => void = () => undefined;
   readonly #check: () => void;
-  readonly #followed = new Map<string, Followed>();
+  readonly #tracked = new Map<string, Tracked>();
   readonly #dead = new Set<string>();
   #state: ClusterState;
   #version = -1;
@@ -87,7 +87,7 @@ export class Run {
     // The event may come at any moment between two renewals of a lease.
     const renewMs = Math.ceil(renewEveryMs(leaseTimingOf(this.#state.cluster?.settings)));
     this.until(() => false, 1_000 + this.random.below(renewMs));
-    this.#followed.clear();
+    this.#tracked.clear();
   }
 
   /** The state of the leader, or of the last one. */
@@ -135,7 +135,7 @@ export class Run {
   }
 
   /** Counts the VMs of a host as concerned, also if nothing happens to them. */
-  follow(host: string): void {
+  track(host: string): void {
     for (const { name } of this.#state.vmsOnHost(this.#state.hostByName(host)?.id)) this.#entry(name);
   }
 
@@ -151,7 +151,7 @@ export class Run {
     this.#changedMs = this.nowMs;
     const isQuiet = () => this.nowMs - this.#changedMs >= QUIET_MS && this.#ledMs === this.nowMs;
     const isNoticed = () => [...this.#dead].every((name) => this.#state.hostByName(name)?.reachable !== true);
-    const isUnderWay = () => [...this.#followed.keys()].some((name) => this.#isUnderWay(name));
+    const isUnderWay = () => [...this.#tracked.keys()].some((name) => this.#isUnderWay(name));
     this.until(() => this.hasLostQuorum || (isQuiet() && isNoticed() && !isUnderWay() && !isBusy()));
     return this.#changedMs;
   }
@@ -159,18 +159,18 @@ export class Run {
   /** The fate of every VM that the event concerned. */
   fates(): RunFate[] {
     const before = this.original.state;
-    return [...this.#followed].flatMap(([name, followed]) => {
+    return [...this.#tracked].flatMap(([name, tracked]) => {
       const vm = this.#state.vm(name);
       const from = before.host(before.vm(name)?.assignment?.hostId)?.name;
       if (vm === undefined || from === undefined || !matters(this.#state, vm)) return [];
-      const fate = this.#fateOf(vm, from, followed);
-      const isLive = fate.outcome === 'moves' && followed.wasPaused === true && followed.wasInterrupted !== true;
-      return { ...fate, downMs: followed.downMs, isLive };
+      const fate = this.#fateOf(vm, from, tracked);
+      const isLive = fate.outcome === 'moves' && tracked.wasPaused === true && tracked.wasInterrupted !== true;
+      return { ...fate, downMs: tracked.downMs, isLive };
     });
   }
 
-  #fateOf(vm: Vm, from: string, followed: Followed): Omit<RunFate, 'downMs' | 'isLive'> {
-    const { downMs, downSinceMs, wasInterrupted, preemptedFor } = followed;
+  #fateOf(vm: Vm, from: string, tracked: Tracked): Omit<RunFate, 'downMs' | 'isLive'> {
+    const { downMs, downSinceMs, wasInterrupted, preemptedFor } = tracked;
     const host = this.#state.host(vm.assignment?.hostId);
     const isDown = downSinceMs !== undefined;
     if (isDown && this.hasLostQuorum) return fateWithoutQuorum(vm, from);
@@ -199,10 +199,10 @@ export class Run {
     return guest?.ready === true && !guest.frozen;
   }
 
-  #entry(name: string): Followed {
-    const followed = this.#followed.get(name) ?? { downSinceMs: undefined, downMs: 0 };
-    this.#followed.set(name, followed);
-    return followed;
+  #entry(name: string): Tracked {
+    const tracked = this.#tracked.get(name) ?? { downSinceMs: undefined, downMs: 0 };
+    this.#tracked.set(name, tracked);
+    return tracked;
   }
 
   /** A process on this host executes its guest no longer. */
@@ -211,16 +211,16 @@ export class Run {
       this.#ended(name);
       return;
     }
-    const followed = this.#entry(name);
-    followed.wasPaused = true;
-    followed.downSinceMs ??= this.nowMs;
+    const tracked = this.#entry(name);
+    tracked.wasPaused = true;
+    tracked.downSinceMs ??= this.nowMs;
   }
 
   #ended(name: string): void {
-    const followed = this.#entry(name);
-    followed.wasInterrupted = true;
-    followed.downSinceMs ??= this.nowMs;
-    followed.preemptedFor ??= displacedBy(this.#state.vm(name) ?? {});
+    const tracked = this.#entry(name);
+    tracked.wasInterrupted = true;
+    tracked.downSinceMs ??= this.nowMs;
+    tracked.preemptedFor ??= displacedBy(this.#state.vm(name) ?? {});
   }
 
   #look(): void {
@@ -236,11 +236,11 @@ export class Run {
       this.#version = version;
       this.#changedMs = this.nowMs;
     }
-    for (const [name, followed] of this.#followed) {
+    for (const [name, tracked] of this.#tracked) {
       const vm = this.#state.vm(name);
-      if (followed.downSinceMs === undefined || vm === undefined || !this.#isReady(vm)) continue;
-      followed.downMs += this.nowMs - followed.downSinceMs;
-      followed.downSinceMs = undefined;
+      if (tracked.downSinceMs === undefined || vm === undefined || !this.#isReady(vm)) continue;
+      tracked.downMs += this.nowMs - tracked.downSinceMs;
+      tracked.downSinceMs = undefined;
     }
   }
 }

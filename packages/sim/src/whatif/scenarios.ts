@@ -42,7 +42,7 @@ function drains(run: Run, name: string): Ending {
   const startMs = run.nowMs;
   const drain = () => run.state.hostByName(name)?.drain;
   if (run.world.host(name) === undefined) run.kill(name);
-  else run.follow(name);
+  else run.track(name);
   if (!isDraining(drain())) run.send({ type: 'hostDrain', name, mode: 'drain', parallel: DRAIN_PARALLEL });
   const tookMs = run.settle() - startMs;
   return drain()?.outcome === 'drained'

@@ -122,7 +122,7 @@ const reschedule: Wish = ({ schedule: name, pick, random }) =>
     : { type: 'backupScheduleSet', name, changes: { keep: pick(KEEPS) ?? {} } };
 
 /** The two schedules may also copy into each other's target. */
-function followUps({ state, schedule, pick, random }: View) {
+function maintenanceSettings({ state, schedule, pick, random }: View) {
   if (!inForce(state, 7)) return {};
   const copyTo = pick(
     schedule === SCHEDULES.vault ? [OFFSITE, OFFSITE, OFFSITE, 'attic'] : ['vault', undefined, undefined],
@@ -134,8 +134,8 @@ function followUps({ state, schedule, pick, random }: View) {
   };
 }
 
-const changeFollowUps: Wish = (view) => {
-  const changes = { copyTo: null, verifyDays: null, testDays: null, ...followUps(view) };
+const changeMaintenance: Wish = (view) => {
+  const changes = { copyTo: null, verifyDays: null, testDays: null, ...maintenanceSettings(view) };
   return { type: 'backupScheduleSet', name: view.schedule, changes };
 };
 
@@ -154,7 +154,7 @@ const WISHES = [
   cancel,
   cancel,
   reschedule,
-  changeFollowUps,
+  changeMaintenance,
 ];
 
 /** The next request. A missing target or schedule comes first. */
@@ -165,6 +165,13 @@ export function nextRequest(view: View): Command | undefined {
   if (name !== undefined)
     return { type: 'backupTargetAdd', name, settings: { repository: `/${name}`, keyFile: '/key' } };
   if (state.table('backupschedule').get(schedule) !== undefined) return pick(WISHES)?.(view);
-  const settings = { target, select: {}, at: ['02:30'], timeZone: 'UTC', keep: pick(KEEPS) ?? {}, ...followUps(view) };
+  const settings = {
+    target,
+    select: {},
+    at: ['02:30'],
+    timeZone: 'UTC',
+    keep: pick(KEEPS) ?? {},
+    ...maintenanceSettings(view),
+  };
   return { type: 'backupScheduleAdd', name: schedule, settings };
 }

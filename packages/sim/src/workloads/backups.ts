@@ -3,7 +3,7 @@
  * by years, targets fail, and another cluster shares the repositories. For every third seed, one target never answers.
  */
 import type { Random } from '@n3x/core/base/random';
-import { dueFollowUp, dueTest } from '@n3x/core/machine/backup/follow-up-due';
+import { dueMaintenance, dueTest } from '@n3x/core/machine/backup/maintenance-due';
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import type { Command } from '@n3x/core/machine/command';
 import { inForce } from '@n3x/core/machine/in-force';
@@ -11,9 +11,9 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { BackupRules } from '../checkers/backups.ts';
 import {
   type BackupScene,
-  whyFollowUpsNotDone,
   whyJobsNotDone,
   whyLeftOver,
+  whyMaintenanceNotDone,
   whySchedulesNotDone,
 } from '../checkers/backups-settled.ts';
 import type { Trace } from '../trace/trace.ts';
@@ -36,9 +36,9 @@ const CONDITIONS: readonly Condition[] = ['full', 'refusing', 'silent', 'patchy'
 function needsNight(scene: BackupScene): boolean {
   const { state, wallMs } = scene;
   const schedules = [...state.table('backupschedule').all()];
-  const isDue = schedules.some((one) => dueFollowUp(state, one, wallMs) ?? dueTest(state, one, wallMs));
+  const isDue = schedules.some((one) => dueMaintenance(state, one, wallMs) ?? dueTest(state, one, wallMs));
   if (isDue || whyJobsNotDone(scene) !== undefined) return false;
-  return (whySchedulesNotDone(scene) ?? whyFollowUpsNotDone(scene)) !== undefined;
+  return (whySchedulesNotDone(scene) ?? whyMaintenanceNotDone(scene)) !== undefined;
 }
 
 /** What a run needs to exercise and check backups. */
@@ -112,7 +112,7 @@ export class BackupParts implements Parts {
     return (
       whyJobsNotDone(scene) ??
       whySchedulesNotDone(scene) ??
-      whyFollowUpsNotDone(scene) ??
+      whyMaintenanceNotDone(scene) ??
       whyLeftOver(scene) ??
       untidy()
     );

@@ -124,7 +124,7 @@ export interface Workload {
   readonly lostChanges?: true;
   /** A record changes on some hosts. */
   readonly divergence?: true;
-  /** In a cluster with more hosts, agents follow relays. Default: as in n3xd. */
+  /** In a cluster with more hosts, agents use relays. Default: as in n3xd. */
   readonly directHosts?: number;
   /** The hosts always work as they do under load. */
   readonly isLoaded?: true;

@@ -1,4 +1,4 @@
-/** A cluster whose agents follow relays. Where agents are confined, one of them also pretends to be a relay. */
+/** A cluster whose agents use relays. Where agents are confined, one of them also pretends to be a relay. */
 
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -33,7 +33,7 @@ class FalseRelay extends Recurring {
   }
 }
 
-/** The parts of a cluster whose agents follow relays once it has more than `directHosts` hosts. */
+/** The parts of a cluster whose agents use relays once it has more than `directHosts` hosts. */
 export function relayParts(
   world: () => World,
   agreed: () => ClusterState | undefined,

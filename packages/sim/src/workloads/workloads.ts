@@ -657,7 +657,7 @@ const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
   },
 };
 
-/** The workload `like` with four agents, which follow relays. */
+/** The workload `like` with four agents, which use relays. */
 function relayed(name: string, like: string, more: Partial<Workload> = {}): Record<string, Workload> {
   const base = OF_SMALL_CLUSTERS[like];
   assert(base !== undefined, `there is a workload ${like}`);

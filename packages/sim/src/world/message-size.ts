@@ -11,7 +11,7 @@ const MEMBER_BYTES = 90;
 /** Approximate length in bytes of the frame with `message`. */
 export function messageBytes(message: PeerMessage): number {
   switch (message.type) {
-    case 'follow':
+    case 'subscribe':
     case 'confirm':
     case 'slowLeader':
     case 'snapshotAck':

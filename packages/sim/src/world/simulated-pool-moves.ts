@@ -62,7 +62,7 @@ export class SimulatedPoolMoves {
       if (this.#sessions.get(uid) !== session) return refusal('Cancelled', 'the copy was ended');
       if (image === undefined) return refusal('VolumeMissing', `volume ${uid} is not in the pool ${volume.pool}`);
       if (this.#disk.imageIn(uid, pool) !== undefined) return refusal('HostError', `${pool} has an image of ${uid}`);
-      if (guest !== undefined && !this.#follows(session, guest.name))
+      if (guest !== undefined && !this.#mirrorsWrites(session, guest.name))
         return refusal('HostError', 'its guest has ended');
       copy ??= { ...image, pool, move, parts, attempt: '' };
       if (copy.content !== image.content) copy.content = TORN;
@@ -74,7 +74,7 @@ export class SimulatedPoolMoves {
     return { ok: true };
   }
 
-  #follows({ process }: Session, guest: string): boolean {
+  #mirrorsWrites({ process }: Session, guest: string): boolean {
     return process !== undefined && this.processOf(guest) === process;
   }
 
@@ -88,7 +88,7 @@ export class SimulatedPoolMoves {
       const image = this.#disk.imageIn(uid, volume.pool);
       if (session?.isReady !== true || session.move !== move || copy?.move !== move || image === undefined)
         return refusal('CopyBroken', 'the copy has ended');
-      if (guest === undefined ? session.process !== undefined : !this.#follows(session, guest.name))
+      if (guest === undefined ? session.process !== undefined : !this.#mirrorsWrites(session, guest.name))
         return refusal('CopyBroken', 'its guest has started or ended');
       this.#disk.copies.delete(uid);
       this.#disk.put({ ...image, pool: copy.pool, move, content: guest === undefined ? copy.content : image.content });

@@ -40,7 +40,7 @@ export class SimulatedSwitches {
       if (last?.phase === 'sending') vm.lastSwitch = { ...last, phase: 'interrupted' };
       if (last?.phase !== 'activating' && last?.phase !== 'trial' && last?.phase !== 'unknown') continue;
       vm.lastSwitch = { ...last, phase: 'unknown', units: undefined };
-      this.#world().timeline.after(0, () => this.#follow(host, vm));
+      this.#world().timeline.after(0, () => this.#pollSwitch(host, vm));
     }
   }
 
@@ -118,11 +118,11 @@ export class SimulatedSwitches {
       trial.phase = 'reverted';
       guest.runner = guest.good;
     });
-    this.#follow(host, vm);
+    this.#pollSwitch(host, vm);
     this.#show(host, vm, { ...last, phase: 'activating', sinceMs: host.clock.nowMs });
   }
 
-  #follow(host: SimulatedHost, vm: MicroVm): void {
+  #pollSwitch(host: SimulatedHost, vm: MicroVm): void {
     this.#asDaemon(host, vm, ANSWER_MS, (last) => {
       const guest = guestSystemOf(vm);
       const { trial, runner, good } = guest;
@@ -133,7 +133,7 @@ export class SimulatedSwitches {
         guest.good = runner;
       }
       const units = { failed: failedUnitsIn(vm.name, runner), failedBefore: failedUnitsIn(vm.name, good) };
-      if (trial.phase === 'activating' || trial.phase === 'trial') this.#follow(host, vm);
+      if (trial.phase === 'activating' || trial.phase === 'trial') this.#pollSwitch(host, vm);
       this.#show(host, vm, {
         ...last,
         phase: trial.phase,

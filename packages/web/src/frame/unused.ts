@@ -3,7 +3,7 @@ import { call, LOCAL } from '../api/client.ts';
 import { may, seesCluster } from '../live/caller.ts';
 import { useCell } from '../live/cell.ts';
 import { follows } from '../live/cluster.ts';
-import { useFollowed, useRead } from '../live/reading.ts';
+import { useRead, useWatched } from '../live/reading.ts';
 
 /** A refused request would add a line to the audit log. */
 async function hasOpenToken(signal: AbortSignal): Promise<boolean> {
@@ -18,7 +18,7 @@ export function useUnusedPaths(): string[] {
     '/follows': useCell(follows).data?.items.length,
     '/sets': useRead('listSets', { query: LOCAL }, ['vmset']).data?.items.length,
     '/locks': useRead('listLocks', seesCluster() ? { query: LOCAL } : null, ['lock']).data?.items.length,
-    '/tokens': useFollowed('tokens', seesCluster() ? hasOpenToken : null, ['token']).data,
+    '/tokens': useWatched('tokens', seesCluster() ? hasOpenToken : null, ['token']).data,
   };
   return Object.entries(isUsed).flatMap(([path, used]) => (used ? [] : path));
 }

@@ -2,7 +2,7 @@
 import type { Whoami } from '@n3x/core/api/user-schemas';
 import { call } from '../api/client.ts';
 import { session } from '../api/session.ts';
-import { useFollowed } from './reading.ts';
+import { useWatched } from './reading.ts';
 
 /** The user. Unknown if n3xd could not tell at the start, for example without a quorum. */
 export let caller: Whoami | undefined;
@@ -57,6 +57,6 @@ export async function may(action: string, { project, name, anywhere }: Target): 
 export function useMay(action: string, target: Target = {}): boolean {
   const asks = isLimited() && !session.readOnly;
   const key = JSON.stringify([action, target]);
-  const { data, problem } = useFollowed(key, asks ? () => may(action, target) : null, ['user', 'policy']);
+  const { data, problem } = useWatched(key, asks ? () => may(action, target) : null, ['user', 'policy']);
   return asks ? (data ?? problem !== undefined) : !session.readOnly;
 }

@@ -5,7 +5,7 @@ import type { ClusterStatus } from '@n3x/core/api/schemas';
 import { call, LOCAL } from '../api/client.ts';
 import { seesCluster } from './caller.ts';
 import { Cell } from './cell.ts';
-import { follow, type Reading } from './reading.ts';
+import { type Reading, watch } from './reading.ts';
 
 /** The cluster with its hosts. */
 export const cluster = new Cell<Reading<ClusterStatus>>({});
@@ -15,20 +15,20 @@ export const rollouts = new Cell<Reading<{ readonly items: readonly RolloutView[
 export const follows = new Cell<Reading<{ readonly items: readonly FollowView[] }>>({});
 
 /** Keeps all three current. Call it once. */
-export function followCluster(): void {
+export function watchCluster(): void {
   if (!seesCluster()) return;
   // The loss of the quorum changes no object, so the clock is a trigger too.
-  follow(
+  watch(
     (signal) => call('getCluster', { query: LOCAL }, signal),
     ['cluster', 'host', 'vm', 'clock'],
     (reading) => cluster.set(reading),
   );
-  follow(
+  watch(
     (signal) => call('listRollouts', { query: LOCAL }, signal),
     ['rollout', 'rollouthost', 'host', 'lock'],
     (reading) => rollouts.set(reading),
   );
-  follow(
+  watch(
     (signal) => call('listFollows', { query: LOCAL }, signal),
     ['follow'],
     (reading) => follows.set(reading),

@@ -23,17 +23,17 @@ const PAUSE_MAX_MS = 5000;
 const FINAL: readonly ErrorBody['code'][] = ['N3X_NOT_FOUND', 'N3X_FORBIDDEN'];
 
 /** A read that repeats. */
-export interface Follower {
+export interface Watch {
   refresh(): void;
   stop(): void;
 }
 
 /** Loads now, after each trigger, and after missed changes. Without triggers it loads once. One request runs at a time. */
-export function follow<T>(
+export function watch<T>(
   load: (signal: AbortSignal) => Promise<T>,
   triggers: readonly Trigger[],
   show: (reading: Reading<T>) => void,
-): Follower {
+): Watch {
   const stopped = new AbortController();
   let last: Reading<T> = {};
   let wanted = false;
@@ -81,22 +81,22 @@ export function follow<T>(
   };
 }
 
-/** Follows what `load` reads while the component is shown, and begins again when `key` changes. `null` reads nothing. */
-export function useFollowed<T>(
+/** Watches what `load` reads while the component is shown, and begins again when `key` changes. `null` reads nothing. */
+export function useWatched<T>(
   key: string,
   load: ((signal: AbortSignal) => Promise<T>) | null,
   triggers: readonly Trigger[],
 ): Reading<T> {
   const [state, setState] = useState<{ key: string; reading: Reading<T> }>();
-  useEffect(() => (load ? follow(load, triggers, (reading) => setState({ key, reading })).stop : undefined), [key]);
+  useEffect(() => (load ? watch(load, triggers, (reading) => setState({ key, reading })).stop : undefined), [key]);
   return state?.key === key ? state.reading : {};
 }
 
-/** Follows a route while the component is shown. With `null` as input it reads nothing. */
+/** Watches a route while the component is shown. With `null` as input it reads nothing. */
 export function useRead<Id extends OperationId>(
   id: Id,
   input: Input<Id> | null,
   triggers: readonly Trigger[],
 ): Reading<RouteResult<Id>> {
-  return useFollowed(JSON.stringify([id, input]), input && ((signal) => call(id, input, signal)), triggers);
+  return useWatched(JSON.stringify([id, input]), input && ((signal) => call(id, input, signal)), triggers);
 }

@@ -5,7 +5,7 @@ import { LOCAL, send } from '../api/client.ts';
 import { seesCluster } from './caller.ts';
 import { Cell } from './cell.ts';
 import { changes } from './connection.ts';
-import { follow, type Reading } from './reading.ts';
+import { type Reading, watch } from './reading.ts';
 import type { Change } from './shared-watch.ts';
 
 /** Compares names so that `web-2` comes before `web-10`. */
@@ -22,7 +22,7 @@ export async function listBriefly(signal: AbortSignal, at?: number): Promise<{ i
 const byKey = (items: VmBrief[]) => new Map(items.sort((a, b) => byName(a.name, b.name)).map((vm) => [vm.name, vm]));
 
 /** Keeps {@link vms} current. Call it once. */
-export function followVms(): void {
+export function watchVms(): void {
   let known = new Map<string, VmBrief>();
   let listedAt = Number.POSITIVE_INFINITY;
   /** Changes that arrive during a list. They may be newer than its answer. */
@@ -53,7 +53,7 @@ export function followVms(): void {
     }
   };
   // A VM is lost when its host is, without a change of its own. A user who sees no hosts has to ask again.
-  const { refresh } = follow(list, [seesCluster() ? 'policy' : 'clock'], ({ data, problem }) =>
+  const { refresh } = watch(list, [seesCluster() ? 'policy' : 'clock'], ({ data, problem }) =>
     vms.set({ data: data ? [...known.values()] : undefined, problem }),
   );
   changes.listen((batch) => {

@@ -13,11 +13,11 @@ import { bytes, figure } from '../parts/words.ts';
 const POOLS_SHOWN = 8;
 const NAMES_SHOWN = 5;
 /** A larger cluster is measured once, because each measurement asks all hosts. */
-const HOSTS_FOLLOWED = 20;
+const HOSTS_WATCHED = 20;
 
 /** The fullest pools. The hosts measure their disks, where snapshots and other files count too. */
 export function Storage({ hosts }: { hosts: readonly HostView[] }): View {
-  const { data } = useRead('getUsage', { query: { pools: true } }, hosts.length > HOSTS_FOLLOWED ? [] : ['clock']);
+  const { data } = useRead('getUsage', { query: { pools: true } }, hosts.length > HOSTS_WATCHED ? [] : ['clock']);
   const pools = hosts.flatMap(({ name: host, pools }) =>
     pools.map((pool) => {
       const real = data?.hosts.find(({ name }) => name === host)?.pools?.find(({ name }) => name === pool.name);

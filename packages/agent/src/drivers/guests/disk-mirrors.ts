@@ -47,7 +47,7 @@ const WAYS = {
   active: { sync: 'full', 'copy-mode': 'write-blocking' },
   /** It falls behind a guest that writes faster than it copies. */
   background: { sync: 'full' },
-  /** The caller copies the present data. The job starts paused, and only notes each write until {@link followWrites}. */
+  /** The caller copies the present data. The job starts paused, and only notes each write until {@link mirrorWrites}. */
   prefilled: { sync: 'none' },
 } as const;
 
@@ -151,7 +151,7 @@ async function pauseJob(control: Qmp, id: string): Promise<void> {
 }
 
 /** Lets the jobs of prefilled targets copy the writes since their start. From QEMU 8.2 on, later writes go to both files. */
-export async function followWrites(control: Qmp): Promise<void> {
+export async function mirrorWrites(control: Qmp): Promise<void> {
   const canChange = (await control.execute('query-commands')).some(({ name }) => name === 'block-job-change');
   for (const { device: id } of await ownJobs(control)) {
     await control.execute('job-resume', { id });

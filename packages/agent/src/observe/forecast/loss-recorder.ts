@@ -31,7 +31,7 @@ export class LossRecorder {
   readonly #member: Member;
   readonly #end = new AbortController();
   /** Ids of the hosts whose loss is being followed. */
-  readonly #following = new Set<number>();
+  readonly #recording = new Set<number>();
 
   constructor(member: Member) {
     this.#member = member;
@@ -53,19 +53,19 @@ export class LossRecorder {
     for (const loss of lossesIn(state, changes)) {
       const { id, name } = loss.host;
       if (id === hostId || state.host(hostId)?.membership !== 'voter' || !inForce(state, 5)) continue;
-      if (this.#following.has(id) || this.#following.size >= LOSSES_MAX) continue;
+      if (this.#recording.has(id) || this.#recording.size >= LOSSES_MAX) continue;
       if (Date.now() - loss.event.atMs > FRESH_MS) continue;
-      this.#following.add(id);
-      void this.#follow(loss, snapshotBefore(state, changes, loss))
+      this.#recording.add(id);
+      void this.#record(loss, snapshotBefore(state, changes, loss))
         .catch((error: unknown) => {
           if (this.#end.signal.aborted) return;
           journal.log('warn', 'forecast.unrecorded', { host: name, message: describeError(error) });
         })
-        .finally(() => this.#following.delete(id));
+        .finally(() => this.#recording.delete(id));
     }
   }
 
-  async #follow(loss: Loss, before: Snapshot): Promise<void> {
+  async #record(loss: Loss, before: Snapshot): Promise<void> {
     const { shell, hostId } = this.#member;
     const { signal } = this.#end;
     await sleep(FIRST_POLL_MS, undefined, { signal });

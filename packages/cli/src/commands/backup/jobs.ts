@@ -12,7 +12,7 @@ import { progressText } from '../../sdk/texts/backup-summary.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { showList } from '../../verbs/listing.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
-import { follow } from '../../wait/poll.ts';
+import { pollWithProgress } from '../../wait/poll.ts';
 
 /** Default time limits in ms: of a request that reads a repository, and of a job. */
 const REPOSITORY_MS = 180_000;
@@ -38,7 +38,7 @@ export async function waitForJob(context: Context, first: JobView): Promise<JobV
   };
   const waitStatus = () => ({ what: `${jobSubject(first)} (job ${name})`, show: 'n3xctl backup job list' });
   const line = () => `${jobSubject(job)}: ${printable(progressText(job))}`;
-  await follow(context, context.deadline(JOB_MS), waitStatus, check, { line });
+  await pollWithProgress(context, context.deadline(JOB_MS), waitStatus, check, { line });
   if (job.state === 'done') return job;
   throw new CommandFailure(ERROR_CODES.driver, `${jobSubject(job)} failed: ${job.message}`, { details: { job } });
 }

@@ -49,7 +49,7 @@ class Run {
   }
 
   /** Takes a job that has begun. */
-  follow(backup: BackupView, job: JobView): void {
+  track(backup: BackupView, job: JobView): void {
     this.note(backup, 'restoring', { job });
     if (this.#flags.wait === false) return;
     const wait = async () => this.note(backup, 'restored', { job: await waitForJob(this.#context, job) });
@@ -104,7 +104,7 @@ class Run {
       const { job, notes } = await context.call('restoreBackup', { ...repositoryLimits(context), body });
       context.warn(notes.map((text) => `${backup.vm}: ${text}`));
       this.note(backup, 'restoring', { notes });
-      this.follow(backup, job);
+      this.track(backup, job);
     });
   }
 }
@@ -163,7 +163,7 @@ async function sortOut(
     const backup = (vm && ownBackup(vm, all)) ?? newest;
     const job = vm && jobs.find(({ creates, replaces }) => (creates ?? replaces)?.uid === vm.uid);
     const data = vm && dataOf(vm, all, hosts, job);
-    if (data === 'there' && job !== undefined && !flags.dryRun) run.follow(backup, job);
+    if (data === 'there' && job !== undefined && !flags.dryRun) run.track(backup, job);
     else if (data === 'there') run.note(backup, 'exists');
     else if (isOld && data !== 'lost') run.note(backup, 'old');
     else if (data instanceof N3xError) await run.attempt(backup, () => Promise.reject(data));

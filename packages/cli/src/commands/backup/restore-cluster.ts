@@ -13,7 +13,7 @@ import { type Restored, restoreSummary } from '../../output/restore-text.ts';
 import { warningText } from '../../output/warning-text.ts';
 import { formatTime } from '../../sdk/texts/age.ts';
 import { printable } from '../../sdk/texts/printable.ts';
-import { follow } from '../../wait/poll.ts';
+import { pollWithProgress } from '../../wait/poll.ts';
 import type { Flags, TargetFiles } from './flags.ts';
 import { JOB_MS, repositoryLimits } from './jobs.ts';
 import { ownBackup } from './present-data.ts';
@@ -62,7 +62,7 @@ function settledVms(context: Context, what: string, isUnsettled: (vm: VmView) =>
     const { items } = await context.call('listVms');
     return items.some(isUnsettled) && performance.now() < endMs ? undefined : items;
   };
-  return follow(context, context.deadline(LEADER_MS), () => ({ what, show: 'n3xctl cluster status' }), check);
+  return pollWithProgress(context, context.deadline(LEADER_MS), () => ({ what, show: 'n3xctl cluster status' }), check);
 }
 
 function isUnreported({ assignment, volumes = [] }: VmView): boolean {
@@ -129,7 +129,7 @@ async function awaitTemplates(context: Context): Promise<N3xError | undefined> {
     return lost.some(isComing) ? undefined : lost;
   };
   const waitStatus = () => ({ what: 'the templates', show: 'n3xctl image list -A' });
-  const lost = await follow(context, context.deadline(JOB_MS), waitStatus, check);
+  const lost = await pollWithProgress(context, context.deadline(JOB_MS), waitStatus, check);
   const texts = lost.map(({ name, hosts }) => `${name} (${printable(hosts[0]?.problem ?? 'no host has room for it')})`);
   const message = `n3x keeps trying to restore the templates ${firstFew(texts, NAMED_MAX)}: see \`n3xctl image list -A\``;
   return lost.length === 0 ? undefined : new N3xError(ERROR_CODES.driver, message);

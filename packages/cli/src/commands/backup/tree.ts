@@ -118,7 +118,7 @@ function addTargets(add: AddVerb): void {
   }).argument('<target>', 'name of the target');
 }
 
-function addFollowUps(command: Command): void {
+function addMaintenanceOptions(command: Command): void {
   command
     .option('--copy-to <target>', 'copy each backup to this second target')
     .option('--no-copy-to', 'make no copies')
@@ -143,7 +143,7 @@ function addSchedules(add: AddVerb): void {
     .option('--time-zone <zone>', "the zone of --at (default: this machine's)")
     .option(...TARGET)
     .option(...QUIESCE);
-  addFollowUps(create);
+  addMaintenanceOptions(create);
   const set = add({
     name: 'set',
     description: 'change a schedule; a new --keep also applies to the backups that it has made',
@@ -163,7 +163,7 @@ function addSchedules(add: AddVerb): void {
     .option(...QUIESCE)
     .option('--no-quiesce', 'take the snapshot without that')
     .option(...YES);
-  addFollowUps(set);
+  addMaintenanceOptions(set);
   add({
     name: 'show',
     description: 'show a schedule, and when its copy, checks and tests have last passed',

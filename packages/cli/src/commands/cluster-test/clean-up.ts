@@ -3,7 +3,7 @@ import type { VmView } from '@n3x/core/api/schemas';
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
-import { follow } from '../../wait/poll.ts';
+import { pollWithProgress } from '../../wait/poll.ts';
 import { stateText } from '../../wait/vm-goal.ts';
 import { repositoryLimits, waitForJob } from '../backup/jobs.ts';
 import { isTestName, PROJECT_MARK, TEST_PROJECT, testNumber } from './names.ts';
@@ -114,7 +114,7 @@ export async function cleanUp(context: Context, onNotes: (notes: readonly string
     what: remains.awaited ?? 'the cluster',
     show: `n3xctl vm list --project ${TEST_PROJECT}`,
   });
-  await follow(context, context.deadline(WAIT_TIMEOUT_MS), waitStatus, async () => {
+  await pollWithProgress(context, context.deadline(WAIT_TIMEOUT_MS), waitStatus, async () => {
     remains = await deleteVms(context);
     return remains.awaited === undefined || undefined;
   });

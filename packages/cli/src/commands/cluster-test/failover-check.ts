@@ -5,7 +5,7 @@ import { snapshotIndex } from '@n3x/core/model/snapshot/snapshot';
 import { INTERVAL_MIN_SECONDS } from '@n3x/core/model/volume/protection';
 import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
-import { follow } from '../../wait/poll.ts';
+import { pollWithProgress } from '../../wait/poll.ts';
 import { stateText } from '../../wait/vm-goal.ts';
 import { DATA_VOLUME, type Guest } from './guests.ts';
 import { failed, isClusterError, type Outcome, ok, secondsText } from './results.ts';
@@ -70,7 +70,7 @@ function until(
     guest.vm = await context.call('getVm', { params: guest.params, deadline: new Deadline(5 * LOOK_MS) });
     return (await isReached(guest.vm)) ? guest.vm : undefined;
   };
-  return follow(context, deadline, waitStatus, check, { pauseMs: LOOK_MS });
+  return pollWithProgress(context, deadline, waitStatus, check, { pauseMs: LOOK_MS });
 }
 
 /** Lets the guest write, waits until another host has a replica of that, and gives its checksum. */
@@ -124,7 +124,7 @@ export async function returnOf({ context, checks }: Trial, { name }: HostView): 
   const check = async () => (await isReachable(context, name)) || undefined;
   if (await check().catch(() => undefined)) return;
   checks.instruct(`bring ${name} back now`);
-  await follow(context, new Deadline(USER_MS), waitStatus, check, { pauseMs: LOOK_MS });
+  await pollWithProgress(context, new Deadline(USER_MS), waitStatus, check, { pauseMs: LOOK_MS });
 }
 
 /** Runs a guest on a host, has the user cut that host off, and asks the guest on its new host. */

@@ -5,7 +5,7 @@ import { ROOT_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { waitForMove } from '../../wait/move-wait.ts';
-import { follow } from '../../wait/poll.ts';
+import { pollWithProgress } from '../../wait/poll.ts';
 import { stateText } from '../../wait/vm-goal.ts';
 import { waitForVm } from '../../wait/vm-wait.ts';
 import { uploadImage } from '../image/upload.ts';
@@ -93,7 +93,7 @@ export class Guest {
   async peer(): Promise<string | undefined> {
     const peers = () => (this.vm.volumes ?? []).flatMap(({ mirror }) => mirror?.peer ?? []);
     const waitStatus = () => ({ what: 'its mirrors to be in sync', show: 'n3xctl volume list' });
-    await follow(this.#context, this.#deadline, waitStatus, async () => {
+    await pollWithProgress(this.#context, this.#deadline, waitStatus, async () => {
       this.vm = await this.#context.call('getVm', { params: this.params });
       return peers().every(({ inSync }) => inSync) || undefined;
     });

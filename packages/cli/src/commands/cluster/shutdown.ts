@@ -9,7 +9,7 @@ import { freezesSoon, KILLED_FROZEN } from '../../output/frozen-text.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { ConnectionError } from '../../sdk/errors/connection-error.ts';
 import { printable } from '../../sdk/texts/printable.ts';
-import { follow, isTransient } from '../../wait/poll.ts';
+import { isTransient, pollWithProgress } from '../../wait/poll.ts';
 
 /** Hosts or VMs named in one line. */
 const SHOWN = 8;
@@ -126,7 +126,7 @@ async function powerOff(context: Context, { host: { name }, bootId }: Ready): Pr
 
 async function waitForSilence(context: Context): Promise<void> {
   const waitStatus = () => ({ what: 'the guests to shut down', show: 'n3xctl vm list --stale' });
-  await follow(context, context.deadline(WAIT_TIMEOUT_MS), waitStatus, async () => {
+  await pollWithProgress(context, context.deadline(WAIT_TIMEOUT_MS), waitStatus, async () => {
     try {
       await context.call('getLocal', { deadline: new Deadline(SILENCE_MS) });
       return undefined;

@@ -11,7 +11,7 @@ import type { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseHostsFlake } from '../../sdk/requests/rollout-request.ts';
 import { installText } from '../../sdk/texts/install-text.ts';
-import { follow } from '../../wait/poll.ts';
+import { pollWithProgress } from '../../wait/poll.ts';
 import { SYSTEM_BUILD_MS } from './discover.ts';
 
 interface Flags {
@@ -40,7 +40,7 @@ async function untilMember(context: Context, name: string, peerId: string, deadl
   let now = 'is accepted';
   const options = { deadline, signal: context.terminal.interrupted };
   const waitStatus = () => ({ what: `${name} (${now})`, show: 'n3xctl host list --discovered' });
-  await follow(context, deadline, waitStatus, async () => {
+  await pollWithProgress(context, deadline, waitStatus, async () => {
     const install = (await context.call('getDiscovery', options)).installs.find((one) => one.peerId === peerId);
     now = install === undefined ? 'joins' : installText(install);
     if (install?.step === 'failed')

@@ -9,7 +9,7 @@ import type { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseDuration } from '../../sdk/requests/duration.ts';
 import { parseHostsFlake } from '../../sdk/requests/rollout-request.ts';
-import { follow } from '../../wait/poll.ts';
+import { pollWithProgress } from '../../wait/poll.ts';
 import { bootIntoInstaller, sshTarget } from './kexec.ts';
 
 /** Time limit in ms when `--timeout` does not say. A host downloads and builds a whole system. */
@@ -27,7 +27,7 @@ interface Flags {
 /** Waits until all reachable boot servers have tried, and one of them serves. */
 function untilServed(context: Context, name: string, deadline: Deadline): Promise<[ImageHolder, Discovery['servers']]> {
   const waitStatus = () => ({ what: `the boot servers to build ${name}`, show: 'n3xctl host list --discovered' });
-  return follow(context, deadline, waitStatus, async () => {
+  return pollWithProgress(context, deadline, waitStatus, async () => {
     const { installers, servers } = await context.call('getDiscovery', {
       deadline,
       signal: context.terminal.interrupted,

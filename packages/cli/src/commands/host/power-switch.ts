@@ -4,7 +4,7 @@ import { agree } from '../../invocation/consent.ts';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
-import { follow, isTransient } from '../../wait/poll.ts';
+import { isTransient, pollWithProgress } from '../../wait/poll.ts';
 
 /** Default time limit in ms of a request. An order takes up to three runs of ipmitool. */
 const BMC_MS = 40_000;
@@ -91,7 +91,7 @@ async function bootOf(context: Context, name: string): Promise<string | undefine
 
 async function waitUntilOff(context: Context, name: string): Promise<void> {
   const waitStatus = () => ({ what: `host ${name} to go off`, show: `n3xctl host power ${name} status` });
-  await follow(context, context.deadline(WAIT_TIMEOUT_MS), waitStatus, async () => {
+  await pollWithProgress(context, context.deadline(WAIT_TIMEOUT_MS), waitStatus, async () => {
     const request = { ...requestFor(context, name), signal: context.terminal.interrupted };
     return (await context.call('getPowerSwitch', request)).power === 'off' || undefined;
   });
@@ -100,7 +100,7 @@ async function waitUntilOff(context: Context, name: string): Promise<void> {
 async function waitUntilBack(context: Context, { host: name, method }: Answer, formerBoot?: string): Promise<void> {
   const deadline = context.deadline(WAIT_TIMEOUT_MS);
   const waitStatus = () => ({ what: `host ${name} to come back`, show: `n3xctl host power ${name} status` });
-  await follow(context, deadline, waitStatus, async () => {
+  await pollWithProgress(context, deadline, waitStatus, async () => {
     const request = { deadline, params: { name }, query, signal: context.terminal.interrupted };
     const { reachable, shutdownIndex } = await context.call('getHost', request);
     if (!reachable || shutdownIndex !== undefined) return undefined;

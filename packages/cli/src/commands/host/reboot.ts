@@ -11,7 +11,7 @@ import { freezesSoon, KILLED_FROZEN } from '../../output/frozen-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { waitForDrain } from '../../wait/drain-wait.ts';
-import { follow, isTransient } from '../../wait/poll.ts';
+import { isTransient, pollWithProgress } from '../../wait/poll.ts';
 
 /** VMs named in one note. */
 const SHOWN_VMS = 8;
@@ -158,7 +158,7 @@ async function waitForBoot(context: Context, name: string, formerBootId: string)
   const deadline = context.deadline(WAIT_TIMEOUT_MS);
   let step = 'to shut down';
   const waitStatus = () => ({ what: `host ${name} ${step}`, show: `n3xctl host show ${name}` });
-  await follow(context, deadline, waitStatus, async () => {
+  await pollWithProgress(context, deadline, waitStatus, async () => {
     const request = { deadline, params: { name }, signal: context.terminal.interrupted };
     const { reachable, shutdownIndex } = await context.call('getHost', { ...request });
     if (!reachable) step = 'to come back';

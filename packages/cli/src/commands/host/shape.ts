@@ -9,7 +9,7 @@ import { parseSeconds } from '../../sdk/requests/duration.ts';
 import { formatSpan } from '../../sdk/texts/age.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { shapeOf } from '../../verbs/shape-argument.ts';
-import { follow } from '../../wait/poll.ts';
+import { pollWithProgress } from '../../wait/poll.ts';
 
 /** Default time limit in ms of the wait. A host that its shaping cuts off cannot confirm it. */
 const CONFIRM_MS = 30_000;
@@ -26,7 +26,7 @@ function confirmed(context: Context, name: string, index: number): Promise<strin
   const deadline = context.deadline(CONFIRM_MS);
   const what = `host ${name} to confirm it (a bad link may keep it from that until its time is over)`;
   const waitStatus = () => ({ what, show: `n3xctl host show ${name} --stale` });
-  return follow(context, deadline, waitStatus, async () => {
+  return pollWithProgress(context, deadline, waitStatus, async () => {
     const request = { deadline, params: { name }, signal: context.terminal.interrupted };
     const { shape } = await context.call('getHost', request);
     if (shape?.step === 'failed' && shape.index <= index)

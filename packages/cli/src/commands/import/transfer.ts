@@ -10,7 +10,7 @@ import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { CommandFailure, Interrupted } from '../../output/error-report.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
-import { follow } from '../../wait/poll.ts';
+import { pollWithProgress } from '../../wait/poll.ts';
 import { waitForVm } from '../../wait/vm-wait.ts';
 import { uploadImage } from '../image/upload.ts';
 import { checkUnchanged } from './contents.ts';
@@ -119,7 +119,7 @@ function waitForVolumes(context: Context, { name, uid }: VmView): Promise<VmView
   let trouble = '';
   let retryDeadline = new Deadline(TROUBLE_MS);
   const waitStatus = () => ({ what: `the volumes of ${name}${trouble && ` (${trouble})`}`, show: 'n3xctl vm list' });
-  return follow(context, deadline, waitStatus, async () => {
+  return pollWithProgress(context, deadline, waitStatus, async () => {
     const vm = await findVm(context, name, context.requestDeadline());
     if (vm?.uid !== uid || vm.deleting)
       throw new N3xError(ERROR_CODES.conflict, `VM ${name} was deleted during its import`);

@@ -12,7 +12,7 @@ import { CommandFailure } from '../../output/error-report.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { nameInProject } from '../../sdk/requests/project-name.ts';
 import { printable } from '../../sdk/texts/printable.ts';
-import { follow } from '../../wait/poll.ts';
+import { pollWithProgress } from '../../wait/poll.ts';
 import { stateText } from '../../wait/vm-goal.ts';
 import { openLogin, UNATTENDED } from '../guest/login.ts';
 import { finished, SSH_FAILED, start } from '../guest/programs.ts';
@@ -197,7 +197,7 @@ export class K3s {
       return what === undefined || undefined;
     };
     const waitStatus = () => ({ what: what ?? name, show: `n3xctl k3s status ${name}`, needsRepeat: true });
-    await follow(context, deadline, waitStatus, check, { pauseMs: PAUSE_MS });
+    await pollWithProgress(context, deadline, waitStatus, check, { pauseMs: PAUSE_MS });
   }
 
   /** Waits until all VMs of a role are ready and up to date. Rejects if that has failed. */

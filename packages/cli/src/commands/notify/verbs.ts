@@ -10,7 +10,7 @@ import { parseSeconds } from '../../sdk/requests/duration.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { showList } from '../../verbs/listing.ts';
 import type { WaitFlag } from '../../wait/hosts-wait.ts';
-import { follow } from '../../wait/poll.ts';
+import { pollWithProgress } from '../../wait/poll.ts';
 
 /** Default time limit of a test in ms. An attempt of a lost host may come first. */
 const TEST_MS = 90_000;
@@ -64,7 +64,7 @@ export async function test(context: Context, [name = '']: readonly string[], { w
   const answer = await context.call('testChannel', { params: { name } });
   if (!wait) return context.show({ name, ...answer }, { names: [name], text: () => `channel ${name}: test queued\n` });
   const waitStatus = () => ({ what: `the test of channel ${name}`, show: 'n3xctl notify list' });
-  const channel = await follow(context, context.deadline(TEST_MS), waitStatus, async () => {
+  const channel = await pollWithProgress(context, context.deadline(TEST_MS), waitStatus, async () => {
     const found = (await context.call('listChannels')).items.find((one) => one.name === name);
     if (found === undefined) throw new CommandFailure(ERROR_CODES.notFound, `channel ${name} was deleted meanwhile`);
     return (found.last?.index ?? 0) > answer.index ? found : undefined;

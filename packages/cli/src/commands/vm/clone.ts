@@ -9,7 +9,7 @@ import type { Deadline } from '../../sdk/client/deadline.ts';
 import { parseInterfaces } from '../../sdk/requests/network.ts';
 import { DEFAULT_PROJECT, vmNameIn } from '../../sdk/requests/project-name.ts';
 import { printable } from '../../sdk/texts/printable.ts';
-import { follow } from '../../wait/poll.ts';
+import { pollWithProgress } from '../../wait/poll.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
 
 /** Flags of `vm rename`. */
@@ -71,7 +71,7 @@ function waitForData(context: Context, vm: string, ref: string, deadline: Deadli
       hint: show,
     });
   };
-  return follow(context, deadline, () => ({ what: `the data of vm ${vm}`, show }), check);
+  return pollWithProgress(context, deadline, () => ({ what: `the data of vm ${vm}`, show }), check);
 }
 
 /** `vm clone VM NEW`. */

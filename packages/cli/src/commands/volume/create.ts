@@ -11,7 +11,7 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { parseVolume } from '../../sdk/requests/volume.ts';
 import { printable } from '../../sdk/texts/printable.ts';
-import { follow } from '../../wait/poll.ts';
+import { pollWithProgress } from '../../wait/poll.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { waitForVolumeWork } from '../../wait/volume-wait.ts';
 import { show } from './attach.ts';
@@ -38,7 +38,7 @@ function waitForDisk(context: Context, name: string, uid: string, deadline: Dead
     const isAtWork = reason === ADDING_VOLUME || (vm.revision?.state === 'pending' && vm.power === 'running');
     return volume?.created === false || (isPlugged && isAtWork) ? undefined : true;
   };
-  return follow(context, deadline, () => ({ what: `volume ${uid} of vm ${name}`, show: hint }), check);
+  return pollWithProgress(context, deadline, () => ({ what: `volume ${uid} of vm ${name}`, show: hint }), check);
 }
 
 async function createAlone(

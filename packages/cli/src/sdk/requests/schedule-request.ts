@@ -7,10 +7,10 @@ import { UsageError } from '../errors/usage-error.ts';
 import { parseLabels } from './labels.ts';
 
 /** The flags for the copy, the checks and the tests. `false` turns one off. */
-type FollowUpFlags = Readonly<Partial<Record<'copyTo' | 'verify' | 'test', string | false | undefined>>>;
+type MaintenanceFlags = Readonly<Partial<Record<'copyTo' | 'verify' | 'test', string | false | undefined>>>;
 
 /** Flags of a schedule, as written. */
-export interface ScheduleFlags extends FollowUpFlags {
+export interface ScheduleFlags extends MaintenanceFlags {
   readonly select?: readonly string[];
   readonly at: string;
   readonly keep: string;
@@ -55,7 +55,7 @@ function readDays(flag: string, text: string): number {
 }
 
 /** The changes that these flags ask for. Throws `UsageError` that names the flag. */
-function followUpChanges({ copyTo, verify, test }: FollowUpFlags): RouteBodyInput<'setBackupSchedule'> {
+function maintenanceChanges({ copyTo, verify, test }: MaintenanceFlags): RouteBodyInput<'setBackupSchedule'> {
   return {
     ...(copyTo !== undefined && { copyTo: copyTo === false ? null : copyTo }),
     ...(verify !== undefined && { verifyDays: verify === false ? null : readDays('verify', verify) }),
@@ -75,7 +75,7 @@ export function scheduleChanges(flags: ScheduleChangeFlags): RouteBodyInput<'set
     ...(keep === undefined ? {} : { keep: readKeep(keep) }),
     ...(timeZone === undefined ? {} : { timeZone }),
     ...(quiesce === undefined ? {} : { quiesce }),
-    ...followUpChanges(flags),
+    ...maintenanceChanges(flags),
   };
 }
 
@@ -83,7 +83,7 @@ export function scheduleChanges(flags: ScheduleChangeFlags): RouteBodyInput<'set
 export function scheduleRequest(flags: ScheduleFlags): RouteBodyInput<'addBackupSchedule'> {
   const keep = readKeep(flags.keep);
   const { target, quiesce, timeZone = localZone() } = flags;
-  const { copyTo, verifyDays, testDays } = followUpChanges(flags);
+  const { copyTo, verifyDays, testDays } = maintenanceChanges(flags);
   return {
     target,
     select: readSelect(flags.select ?? []),

@@ -1,6 +1,6 @@
 /** Backup schedules and jobs in a few words. */
 import type { BackupView, JobView, ScheduleView } from '@n3x/core/api/vm-backup-routes';
-import type { Standing } from '@n3x/core/model/backup/backup-follow-ups';
+import type { Standing } from '@n3x/core/model/backup/backup-maintenance';
 import { isAhead } from '@n3x/core/model/volume/copies';
 import { formatAge, formatSpan } from './age.ts';
 import { formatBytes } from './memory.ts';
@@ -43,14 +43,14 @@ export function progressText(job: JobView): string {
   return `${parts.filter(Boolean).join(', ')}${paused === undefined ? '' : `; it was interrupted: ${paused.message}`}`;
 }
 
-/** When a follow-up has last passed. */
+/** When a maintenance task has last passed. */
 export function passedText({ passedAtMs }: Standing, nowMs: number): string {
   if (passedAtMs === null) return 'never';
   return isAhead(passedAtMs, nowMs) ? 'in the future' : `${formatAge(passedAtMs, nowMs)} ago`;
 }
 
-/** What a follow-up does, and when it has last passed. */
-export function followUpText({ settings }: ScheduleView, one: Standing, nowMs: number): string {
+/** What a maintenance task does, and when it has last passed. */
+export function maintenanceText({ settings }: ScheduleView, one: Standing, nowMs: number): string {
   const what = {
     copy: `to ${one.target}`,
     verify: `${one.target} every ${settings.verifyDays}d`,

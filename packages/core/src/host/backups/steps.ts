@@ -3,9 +3,9 @@
 import { assert } from '../../base/assert.ts';
 import { firstFew } from '../../base/first-few.ts';
 import { type BackupCommand, VANISHED_MAX } from '../../machine/backup/commands.ts';
-import { getsCopies, getsOnlyCopies } from '../../machine/backup/follow-up-due.ts';
 import { exchangeOf } from '../../machine/backup/in-place.ts';
 import { awaitedVm } from '../../machine/backup/lost-snapshot.ts';
+import { getsCopies, getsOnlyCopies } from '../../machine/backup/maintenance-due.ts';
 import { expiredStates, savesState } from '../../machine/backup/saved-states.ts';
 import { expired, isOwn, madeBy, vanished } from '../../machine/backup/stored.ts';
 import { expiredTemplates, templatesFor } from '../../machine/backup/templates.ts';

@@ -17,11 +17,11 @@ t.test(
         appliedAfter: (index: number, bytes: number) => log.slice(index, index + bytes / data.length),
       },
     } as never);
-    const follow = (id: number, applied: number) =>
-      feeds.follow(id, { type: 'follow', applied, wants: 'next', beat: 0, read: '' });
+    const subscribe = (id: number, applied: number) =>
+      feeds.subscribe(id, { type: 'subscribe', applied, wants: 'next', beat: 0, read: '' });
     const ids = Array.from({ length: 100 }, (_, at) => at + 1);
     for (const id of ids) {
-      follow(id, id === 100 ? 990 : 0);
+      subscribe(id, id === 100 ? 990 : 0);
       feeds.offer(id, log.length);
     }
     feeds.hurry(100, log.length);
@@ -33,7 +33,7 @@ t.test(
       for (const [id, { after, entries }] of sent) {
         count += entries.length;
         if (after + entries.length === log.length) done.push(id);
-        follow(id, after + entries.length);
+        subscribe(id, after + entries.length);
         feeds.flush();
       }
       sent.length = 0;
@@ -56,7 +56,7 @@ t.test('hundreds of agents get new entries only when they ask', async (t) => {
       consensus: { node: { term: 1 }, applied: { index: 1 }, appliedAfter: () => [{ type: 'normal', data }] },
     } as never);
     for (let id = 1; id <= agents; id++)
-      feeds.follow(id, { type: 'follow', applied: 0, wants: 'next', beat: 0, read: '' });
+      feeds.subscribe(id, { type: 'subscribe', applied: 0, wants: 'next', beat: 0, read: '' });
     feeds.hurry(99, 1);
     feeds.tick(0);
     return sent;
@@ -78,7 +78,7 @@ function relay() {
     },
   } as never);
   const ask = (id: number, applied: number) => {
-    feeds.follow(id, { type: 'follow', applied, wants: 'next', beat: 0, read: '' });
+    feeds.subscribe(id, { type: 'subscribe', applied, wants: 'next', beat: 0, read: '' });
     feeds.hurry(id, 100_000);
   };
   return { feeds, sent, ask };
@@ -148,7 +148,7 @@ t.test('a snapshot replaces a long backlog only when a grant has waited for it, 
       },
     } as never);
     for (let second = 0; second < 30; second++) {
-      feeds.follow(1, { type: 'follow', applied: 3_000 + second, wants: 'next', beat: 0, read: '' });
+      feeds.subscribe(1, { type: 'subscribe', applied: 3_000 + second, wants: 'next', beat: 0, read: '' });
       feeds[wait](1, 6_000);
       feeds.tick(second * 1_000);
       if (sent.includes('snapshotChunk')) return second;

@@ -6,7 +6,7 @@
 import { CONTROL_OPTIONS } from '../../control/decision.ts';
 import { entriesSize } from '../../raft/entry-size.ts';
 import type { LogIndex, NodeId } from '../../raft/types.ts';
-import type { FollowMessage, SnapshotAck } from '../../wire/peer-message.ts';
+import type { SnapshotAck, SubscribeMessage } from '../../wire/peer-message.ts';
 import { SnapshotSender } from '../snapshot-sender.ts';
 import { Backlog } from './backlog.ts';
 import type { RelayParts } from './parts.ts';
@@ -112,7 +112,7 @@ export class Feeds {
     });
   }
 
-  /** How far an agent has applied the log; undefined unless it follows this relay. */
+  /** How far an agent has applied the log; undefined unless it uses this relay. */
   appliedBy(id: NodeId): LogIndex | undefined {
     return this.#feeds.get(id)?.applied;
   }
@@ -122,7 +122,7 @@ export class Feeds {
     return [...this.#feeds.values()].map(({ sent }) => sent);
   }
 
-  follow(from: NodeId, { applied, wants }: FollowMessage): void {
+  subscribe(from: NodeId, { applied, wants }: SubscribeMessage): void {
     const feed = this.#feeds.get(from) ?? newFeed(applied);
     this.#feeds.set(from, feed);
     feed.applied = applied;

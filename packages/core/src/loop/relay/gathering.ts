@@ -4,14 +4,14 @@
  */
 
 import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
-import type { AgentReport, FollowMessage, LeaseRenewMessage } from '../../wire/peer-message.ts';
+import type { AgentReport, LeaseRenewMessage, SubscribeMessage } from '../../wire/peer-message.ts';
 import type { Feeds } from './feeds.ts';
 import type { RelayParts } from './parts.ts';
 
 /** Least time in ms between two reports to the leader. */
 const GATHER_MS = 100;
 
-type Asked = Pick<FollowMessage, 'beat' | 'read'>;
+type Asked = Pick<SubscribeMessage, 'beat' | 'read'>;
 
 /** What one relay has gathered. It keeps only the latest of each agent. */
 export class Gathering {
@@ -28,7 +28,7 @@ export class Gathering {
     this.#feeds = feeds;
   }
 
-  follow(id: NodeId, { applied, beat, read }: FollowMessage): void {
+  subscribe(id: NodeId, { applied, beat, read }: SubscribeMessage): void {
     this.#reports.set(id, { ...this.#reports.get(id), id, applied });
     if (beat === 0 && read === '') return;
     const before = this.#asked.get(id);
@@ -36,7 +36,7 @@ export class Gathering {
     if (read !== '') this.#isDue = true;
   }
 
-  /** Takes a renewal. False if its host does not follow this relay. */
+  /** Takes a renewal. False if its host does not use this relay. */
   renewal(id: NodeId, renewal: LeaseRenewMessage): boolean {
     const applied = this.#feeds.appliedBy(id);
     if (applied !== undefined) this.#reports.set(id, { id, applied, renewal });

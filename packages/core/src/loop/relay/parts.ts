@@ -22,7 +22,7 @@ export interface RelayParts {
   state(): ClusterState;
   /** Like `Replica.readable`. */
   readable(data: Uint8Array): Proposal | undefined;
-  /** Whether the host follows the input `runAlone`. */
+  /** Whether the host obeys the input `runAlone`. */
   runsAlone(): boolean;
   /** Begins a linearizable read. */
   read(done: (outcome: ReadOutcome) => void): void;

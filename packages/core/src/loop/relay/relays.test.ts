@@ -44,7 +44,7 @@ t.test(
     relays.tick(26_000, 1);
     relays.receive(1, { type: 'confirm', beat, read: '', index: 1, leader: 1 });
     t.same(asked(27_000), [1]);
-    relays.receive(8, { type: 'follow', applied: 0, wants: 'next', beat: 1, read: '' });
+    relays.receive(8, { type: 'subscribe', applied: 0, wants: 'next', beat: 1, read: '' });
     t.same([asked(27_100), introduced], [[1, 8], [8]]);
   },
 );

@@ -1,5 +1,5 @@
 /**
- * In a large cluster, agents follow a server as their relay, and not the leader (`docs/internals/decisions/relays.md`). This joins
+ * In a large cluster, agents use a server as their relay, and not the leader (`docs/internals/decisions/relays.md`). This joins
  * the three parts that a host may have: agent, relay and leader. In a small cluster it does nothing.
  */
 
@@ -8,14 +8,14 @@ import type { MsgProp } from '../../raft/types.ts';
 import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
 import type { AgentReport, GrantsMessage, PeerMessage, RelayMessage } from '../../wire/peer-message.ts';
 import type { Introductions } from '../introductions.ts';
+import { RelayClient, SPARE_MS } from './client.ts';
 import { Feeds } from './feeds.ts';
-import { Following, SPARE_MS } from './following.ts';
 import { Gathering } from './gathering.ts';
 import { Intake } from './intake.ts';
 import type { RelayParts } from './parts.ts';
 import { DIRECT, type Topology } from './topology.ts';
 
-/** Time in ms between two introductions to an agent that does not know yet that it should follow a relay. */
+/** Time in ms between two introductions to an agent that does not know yet that it should use a relay. */
 const INVITE_MS = 1_000;
 /** Further agents that a host dials at a time, and for how long in ms. */
 const CALLS = { byLeader: 32, byAgent: 4, ms: 3_000 };
@@ -26,8 +26,8 @@ const withAddress = memo((state) =>
 
 /** The relaying of one host. */
 export class Relays {
-  /** Set while this host follows a relay. */
-  following: Following | undefined;
+  /** Set while this host uses a relay. */
+  client: RelayClient | undefined;
   /** Set while this host leads a large cluster. */
   intake: Intake | undefined;
   readonly #parts: RelayParts;
@@ -35,8 +35,8 @@ export class Relays {
   readonly #feeds: Feeds;
   readonly #gathering: Gathering;
   readonly #connected = new Set<NodeId>();
-  /** When each connected agent last showed that it follows relays. */
-  readonly #followedMs = new Map<NodeId, number>();
+  /** When each connected agent last showed that it uses relays. */
+  readonly #subscribedMs = new Map<NodeId, number>();
   /** On the leader: the relay that has brought each agent's last renewal, and the grants for each relay. */
   readonly #via = new Map<NodeId, NodeId>();
   #grants = new Map<NodeId, GrantsMessage['grants'][number][]>();
@@ -60,7 +60,7 @@ export class Relays {
     return this.#feeds.needs();
   }
 
-  /** Whether a host follows this one as its relay. Undefined if it needs no relay. */
+  /** Whether a host uses this one as its relay. Undefined if it needs no relay. */
   isRelayOf(id: NodeId): boolean | undefined {
     return this.#topology.relayed.has(id) ? this.#feeds.appliedBy(id) !== undefined : undefined;
   }
@@ -70,20 +70,20 @@ export class Relays {
     if (isOpen) this.#connected.add(id);
     else {
       this.#connected.delete(id);
-      this.#followedMs.delete(id);
+      this.#subscribedMs.delete(id);
       this.#feeds.end(id);
     }
-    this.following?.stream(id, isOpen);
+    this.client?.stream(id, isOpen);
   }
 
   /** Sees every message that has passed the screening. Returns it if the rest of the loop should handle it. */
   receive(from: NodeId, message: PeerMessage): Exclude<PeerMessage, RelayMessage> | undefined {
     switch (message.type) {
       case 'raft':
-        if (message.message.type === 'MsgPreVote' && this.following?.isLost) this.#askedMs.set(from, this.#nowMs);
+        if (message.message.type === 'MsgPreVote' && this.client?.isLost) this.#askedMs.set(from, this.#nowMs);
         return message.message.type === 'MsgProp' ? this.#proposed(from, message.message) : message;
       case 'snapshotChunk':
-        return message.isRelayed && this.following?.takesPiece(from, message) !== true ? undefined : message;
+        return message.isRelayed && this.client?.takesPiece(from, message) !== true ? undefined : message;
       case 'snapshotAck':
         this.#feeds.acknowledged(from, message);
         return message;
@@ -113,19 +113,19 @@ export class Relays {
   }
 
   #handle(from: NodeId, message: RelayMessage): void {
-    if (message.type === 'confirm') this.following?.confirmed(from, message);
-    else if (message.type === 'feed') this.following?.fed(from, message);
+    if (message.type === 'confirm') this.client?.confirmed(from, message);
+    else if (message.type === 'feed') this.client?.fed(from, message);
     else if (message.type === 'reports') this.#reported(from, message.reports);
     else if (message.type === 'grants') this.#passOn(message);
     else if (!this.#topology.relayed.has(from)) this.#introductions.greet(this.#parts.state(), from);
-    else if (this.following === undefined) {
-      this.#followedMs.set(from, this.#nowMs);
+    else if (this.client === undefined) {
+      this.#subscribedMs.set(from, this.#nowMs);
       if (message.wants === 'nothing') this.#feeds.end(from);
       else {
-        this.#feeds.follow(from, message);
-        this.#gathering.follow(from, message);
+        this.#feeds.subscribe(from, message);
+        this.#gathering.subscribe(from, message);
       }
-    } else if (message.beat > 0 && !this.following.isLost) {
+    } else if (message.beat > 0 && !this.client.isLost) {
       // All the servers that it knows may have become agents, and it believes nobody else.
       this.#askedMs.set(from, this.#nowMs);
       this.#introductions.introduce(this.#parts.state(), from);
@@ -139,14 +139,13 @@ export class Relays {
       const grants = this.#grants.get(via) ?? [];
       grants.push({ to, grant: message });
       this.#grants.set(via, grants);
-    } else
-      this.#parts.transport.send(message.type === 'leaseRenew' ? (this.following?.choice.relay ?? to) : to, message);
+    } else this.#parts.transport.send(message.type === 'leaseRenew' ? (this.client?.choice.relay ?? to) : to, message);
   }
 
   /** `leader` is none unless this host hears from it. */
   tick(nowMs: number, leader: NodeId): void {
     this.#nowMs = nowMs;
-    this.following?.tick(nowMs);
+    this.client?.tick(nowMs);
     this.#feeds.tick(nowMs);
     const reports = this.#gathering.takeReports(nowMs);
     if (reports !== undefined && leader !== NONE) this.#deliver(leader, { type: 'reports', reports });
@@ -154,7 +153,7 @@ export class Relays {
     if (this.#topology === DIRECT || this.#parts.consensus.node.role !== 'leader') this.intake = undefined;
     this.intake?.tick(nowMs);
     if (this.#topology === DIRECT) return;
-    if (this.following === undefined && nowMs >= this.#inviteMs) this.#invite();
+    if (this.client === undefined && nowMs >= this.#inviteMs) this.#invite();
     if (nowMs >= this.#callMs) this.#call();
   }
 
@@ -163,9 +162,9 @@ export class Relays {
     // Before the first tick, no timeout can begin.
     if (this.#introductions.topology !== this.#topology && this.#nowMs > 0) this.#arrange(leader);
     this.#gathering.run();
-    if (this.following === undefined) return;
-    this.following.run();
-    const { linked } = this.following.choice;
+    if (this.client === undefined) return;
+    this.client.run();
+    const { linked } = this.client.choice;
     this.#introductions.dial(
       this.#called.length + this.#askedMs.size === 0 ? linked : [...linked, ...this.#called, ...this.#askedMs.keys()],
     );
@@ -189,12 +188,12 @@ export class Relays {
     const { relayed, relays } = this.#topology;
     consensus.node.setRelayed(relayed);
     this.#inviteMs = 0;
-    for (const known of [this.#followedMs, this.#via]) {
+    for (const known of [this.#subscribedMs, this.#via]) {
       for (const id of known.keys()) if (!relayed.has(id)) known.delete(id);
     }
-    if (!relayed.has(hostId)) this.following = undefined;
-    else this.following ??= new Following(this.#parts, this.#connected, leader, this.#nowMs);
-    this.following?.setRelays(relays);
+    if (!relayed.has(hostId)) this.client = undefined;
+    else this.client ??= new RelayClient(this.#parts, this.#connected, leader, this.#nowMs);
+    this.client?.setRelays(relays);
   }
 
   /** On the leader: the last entry that most agents have applied. */
@@ -232,7 +231,7 @@ export class Relays {
   #invite(): void {
     this.#inviteMs = this.#nowMs + INVITE_MS;
     for (const id of this.#connected) {
-      const isSilent = this.#nowMs - (this.#followedMs.get(id) ?? Number.NEGATIVE_INFINITY) > 2 * SPARE_MS;
+      const isSilent = this.#nowMs - (this.#subscribedMs.get(id) ?? Number.NEGATIVE_INFINITY) > 2 * SPARE_MS;
       if (isSilent && this.#topology.relayed.has(id)) this.#introductions.introduce(this.#parts.state(), id);
     }
   }
@@ -246,13 +245,13 @@ export class Relays {
     const { hostId, consensus } = this.#parts;
     const { relayed, relays } = this.#topology;
     for (const [id, atMs] of this.#askedMs) if (this.#nowMs - atMs > 2 * SPARE_MS) this.#askedMs.delete(id);
-    const isStranded = this.following?.isLost === true && !relays.some((id) => this.#connected.has(id));
+    const isStranded = this.client?.isLost === true && !relays.some((id) => this.#connected.has(id));
     const state = this.#parts.state();
     const agents = isStranded || consensus.isLeader ? withAddress(state) : [];
     const wanted = agents.filter((id) => relayed.has(id) && (isStranded || state.hostIds('unreachable').has(id)));
     const last = this.#called.at(-1) ?? hostId;
     const inTurn = [...wanted.filter((id) => id > last), ...wanted.filter((id) => id <= last)];
     this.#called = inTurn.slice(0, isStranded ? CALLS.byAgent : CALLS.byLeader);
-    if (this.following === undefined) this.#introductions.dial(this.#called);
+    if (this.client === undefined) this.#introductions.dial(this.#called);
   }
 }

@@ -1,4 +1,4 @@
-/** Which hosts follow a relay and not the leader. It follows from the state, so hosts at the same index agree. */
+/** Which hosts use a relay and not the leader. It follows from the state, so hosts at the same index agree. */
 
 import { reads } from '../../machine/format-range.ts';
 import { inForce } from '../../machine/in-force.ts';
@@ -10,9 +10,9 @@ const RELAYS_SINCE = 6;
 
 /** Both are empty in a small cluster. */
 export interface Topology {
-  /** The agents that follow a relay. */
+  /** The agents that use a relay. */
   readonly relayed: ReadonlySet<NodeId>;
-  /** The servers that they may follow. */
+  /** The servers that they may use. */
   readonly relays: readonly NodeId[];
 }
 

@@ -1,9 +1,9 @@
 /** Backup targets, schedules and jobs. */
 import { kind } from '../kind.ts';
 import { BACKUP_COMMANDS } from './commands.ts';
-import { applyFollowUp, applyTestDue } from './follow-ups.ts';
 import { applyRestoreInPlace } from './in-place.ts';
 import { checkBackups } from './invariants.ts';
+import { applyMaintenance, applyTestDue } from './maintenance.ts';
 import {
   applyBackupBoot,
   applyBackupCancel,
@@ -54,7 +54,7 @@ export const BACKUP = kind({
     backupSweep: { since: 5, needs: 'server', apply: applyBackupSweep },
     backupRenew: { since: 8, needs: 'server', apply: applyBackupRenew },
     backupTidy: { since: 6, needs: 'server', apply: applyBackupTidy },
-    backupFollowUp: { since: 7, needs: 'server', apply: applyFollowUp },
+    backupFollowUp: { since: 7, needs: 'server', apply: applyMaintenance },
     backupTestDue: { since: 7, needs: 'server', apply: applyTestDue },
     backupOverdue: { since: 5, needs: 'server', apply: applyBackupOverdue },
   },

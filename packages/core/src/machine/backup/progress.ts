@@ -15,10 +15,10 @@ import { withVolumes } from '../volume/volumes.ts';
 import { idleBases, needlessSnapshots } from './bases.ts';
 import type { BackupCommand } from './commands.ts';
 import { abandonedJobs, waitsForHost } from './due.ts';
-import { displacedChecks } from './follow-up-due.ts';
-import { noteFollowUp, noteScheduledBackup } from './follow-up-record.ts';
 import { endInPlace, exchangeOf, exchangeVolumes, keptText } from './in-place.ts';
 import { awaitedVm } from './lost-snapshot.ts';
+import { displacedChecks } from './maintenance-due.ts';
+import { noteMaintenance, noteScheduledBackup } from './maintenance-record.ts';
 import { addPrune, markUntidy, takeMark } from './prunes.ts';
 import { activeJobs } from './queue.ts';
 import { noteFailure, putBackups, putScheduled, scheduledOf, withFailure } from './record.ts';
@@ -138,7 +138,7 @@ function endOther(tx: Transaction, job: BackupJob, type: keyof typeof REASONS, o
   const copy = vmOf(tx, job);
   if (copy !== undefined) takeBack(tx, copy);
   if (type === 'delete' && ok) forgetGood(tx, job);
-  noteFollowUp(tx, job, outcome);
+  noteMaintenance(tx, job, outcome);
   const about =
     job.vm === undefined
       ? { kind: 'backuptarget' as const, name: job.target ?? '' }
@@ -195,7 +195,7 @@ export function giveUp(tx: Transaction, job: BackupJob, message: string): void {
   else if (inForce(tx.state, 6) && mayLeaveData(job)) markUntidy(tx, job.target, job.hostId);
 }
 
-/** Ends a follow-up without a result, so that it counts for no schedule. */
+/** Ends a maintenance task without a result, so that it counts for no schedule. */
 export function callOff(tx: Transaction, { schedule: _, ...job }: BackupJob, message: string): void {
   giveUp(tx, job, message);
 }

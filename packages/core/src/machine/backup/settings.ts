@@ -1,7 +1,7 @@
 /** Adds, changes and removes targets and schedules. None of that touches a repository. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { FollowUp } from '../../model/backup/backup-follow-ups.ts';
+import type { MaintenanceTask } from '../../model/backup/backup-maintenance.ts';
 import { changedSettings, type ScheduleSettings, targetsOf } from '../../model/backup/backup-schedule.ts';
 import { withFiles } from '../../model/backup/backup-target.ts';
 import { SCHEDULES_MAX, TARGETS_MAX } from '../../model/backup/vm-backups.ts';
@@ -16,7 +16,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { needlessSnapshots } from './bases.ts';
 import type { BackupCommand } from './commands.ts';
-import { putSchedule } from './follow-up-record.ts';
+import { putSchedule } from './maintenance-record.ts';
 import { callOff, endJob } from './progress.ts';
 import { markUntidy } from './prunes.ts';
 import { activeJobs } from './queue.ts';
@@ -121,7 +121,7 @@ function copyRefusal({ state }: Transaction, { target, copyTo }: ScheduleSetting
 }
 
 /** Ends the copies and checks that a schedule no longer asks for. A test goes on, and deletes its VM at its end. */
-function endFollowUps(tx: Transaction, schedule: string, asked: readonly FollowUp[] = []): void {
+function endMaintenance(tx: Transaction, schedule: string, asked: readonly MaintenanceTask[] = []): void {
   for (const job of activeJobs(tx.state)) {
     if (job.schedule !== schedule || (job.type !== 'copy' && job.type !== 'verify')) continue;
     if (!asked.some(({ type, target }) => type === job.type && target === job.target))
@@ -167,8 +167,8 @@ export function applyScheduleSet(tx: Transaction, { name, changes }: BackupComma
   if (tx.state.table('backuptarget').get(settings.target) === undefined) return unknownTarget(settings.target);
   const refusal = copyRefusal(tx, settings);
   if (refusal !== undefined) return refusal;
-  if (settings.target !== old.target) endFollowUps(tx, name);
-  endFollowUps(tx, name, putSchedule(tx, { ...schedule, settings }).followUps);
+  if (settings.target !== old.target) endMaintenance(tx, name);
+  endMaintenance(tx, name, putSchedule(tx, { ...schedule, settings }).followUps);
   if (settings.testDays === undefined) forgetTests(tx, name);
   if (differences(old.keep, settings.keep).length > 0) for (const target of targetsOf(settings)) markUntidy(tx, target);
   tx.event({ kind: 'backupschedule', name }, 'Updated', `changed: ${paths.slice(0, 6).join(', ')}`);
@@ -180,7 +180,7 @@ export function applyScheduleRemove(tx: Transaction, { name }: BackupCommand<'ba
   const schedule = tx.state.table('backupschedule').get(name);
   if (schedule === undefined) return unknown('schedule', name);
   tx.delete(schedule);
-  endFollowUps(tx, name);
+  endMaintenance(tx, name);
   for (const vm of [...tx.state.vms()]) {
     const backups = backupsOf(vm);
     const schedules = backups.schedules.filter((one) => one.schedule !== name);

@@ -30,7 +30,7 @@ export function startOrderRefusal(
 }
 
 /** The single VMs that start after `vm`, with its new name in their specs. Sorted by name. */
-export function followingSuccessors(state: ClusterState, vm: Vm, to: string): Vm[] {
+export function renamedSuccessors(state: ClusterState, vm: Vm, to: string): Vm[] {
   const follow = (name: string) => (name === localName(vm.name) ? localName(to) : name);
   return successorsOf(state, vm)
     .filter(({ memberOf }) => memberOf === undefined)

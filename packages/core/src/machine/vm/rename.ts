@@ -19,7 +19,7 @@ import { unsavedPlaces } from '../../model/volume/vm-data.ts';
 import { aboutVm } from '../about.ts';
 import { activeJobs } from '../backup/queue.ts';
 import { snapshotsOf } from '../snapshot/find.ts';
-import { followingSuccessors, renameCycle, setsAfter } from '../start-order/changes.ts';
+import { renameCycle, renamedSuccessors, setsAfter } from '../start-order/changes.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -70,7 +70,7 @@ function busyProblem(state: ClusterState, vm: Vm, to: string): string | undefine
   if (vm.moving !== undefined || isArriving(vm) || preempts)
     return 'it is on its way to a host. Try again when it has arrived';
   // The rename changes their specs, which would end a live migration.
-  const moving = followingSuccessors(state, vm, to).find((one) => one.moving !== undefined);
+  const moving = renamedSuccessors(state, vm, to).find((one) => one.moving !== undefined);
   if (moving !== undefined)
     return `${moving.name} starts after it, and is on its way to a host. Try again when it has arrived`;
   const held = [...state.table('device').all()].find(({ formerClaims }) => formerClaims.some((one) => one.uid === uid));
@@ -85,11 +85,11 @@ function busyProblem(state: ClusterState, vm: Vm, to: string): string | undefine
 }
 
 /** The networks of the VM whose rules name it, with the new name in them. */
-function followingNetworks(state: ClusterState, { name, allocation }: Vm, to: string): Network[] {
-  const follow = (end: GuestSelector): GuestSelector => (end.vm === name ? { ...end, vm: to } : end);
+function renamedNetworks(state: ClusterState, { name, allocation }: Vm, to: string): Network[] {
+  const renamed = (end: GuestSelector): GuestSelector => (end.vm === name ? { ...end, vm: to } : end);
   return [...state.table('network').all()].flatMap((network) => {
     const { rules: before = [] } = network.spec;
-    const after = before.map((rule) => ({ ...rule, from: follow(rule.from), to: follow(rule.to) }));
+    const after = before.map((rule) => ({ ...rule, from: renamed(rule.from), to: renamed(rule.to) }));
     if (same(before, after) || !allocation.addresses?.some((one) => one.network === network.name)) return [];
     const rules = [...new Map(after.map((rule) => [ruleText(rule), rule])).values()];
     return { ...network, generation: network.generation + 1, spec: { ...network.spec, rules } };
@@ -98,7 +98,7 @@ function followingNetworks(state: ClusterState, { name, allocation }: Vm, to: st
 
 /** Texts of users that have the name, and that n3x cannot change. */
 function textsNaming(state: ClusterState, vm: Vm, to: string): string[] {
-  const changed = [vm, ...followingNetworks(state, vm, to), ...followingSuccessors(state, vm, to)];
+  const changed = [vm, ...renamedNetworks(state, vm, to), ...renamedSuccessors(state, vm, to)];
   const collections = changed.flatMap(({ collection }) => collection?.name ?? []);
   return [
     ...policiesNaming(state, vm.name, to).map(
@@ -135,7 +135,7 @@ function draftRename(state: ClusterState, command: Rename): (NamedDraft & { read
       ({ target }) =>
         `backup target ${target} learns the new name with the next backup. Make one before you delete ${to} or reuse the name ${name}: \`n3xctl backup create ${to} --target ${target}\``,
     ),
-    ...followingNetworks(state, before, to).map(
+    ...renamedNetworks(state, before, to).map(
       (network) =>
         `the rules of network ${network.name} follow it to ${to}: another VM that gets the name ${name} will lack them`,
     ),
@@ -152,10 +152,10 @@ export function applyVmRename(tx: Transaction, command: Rename): Verdict {
   const draft = draftRename(state, command);
   if ('ok' in draft) return draft;
   const { before, vm, notes } = draft;
-  for (const successor of followingSuccessors(state, before, to)) tx.put(successor);
+  for (const successor of renamedSuccessors(state, before, to)) tx.put(successor);
   tx.delete(before);
   tx.put(vm);
-  for (const network of followingNetworks(state, before, to)) tx.put(network);
+  for (const network of renamedNetworks(state, before, to)) tx.put(network);
   const stored = [...state.table('volume').all()].filter(({ formerVm }) => formerVm === name);
   for (const volume of stored) if (volume.standalone !== true) tx.put({ ...volume, formerVm: to });
   const unrelated = stored.filter(({ standalone }) => standalone).flatMap((volume) => snapshotsOf(state, volume));

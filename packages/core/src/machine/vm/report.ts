@@ -21,7 +21,7 @@ import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { declareNewPlaces } from '../volume/declared.ts';
-import { followMountPoints, forgetDetached } from '../volume/renamed.ts';
+import { forgetDetached, updateMountPoints } from '../volume/renamed.ts';
 import { withoutOldDiskCount } from '../volume/volumes.ts';
 import { withoutColdBuild } from './cold-build.ts';
 import type { VmCommand, VmReport } from './commands.ts';
@@ -183,7 +183,7 @@ function settlePlaces(tx: Transaction, name: string): void {
   const reported = tx.state.vm(name);
   // A VM that leaves does not start its new build here.
   if (reported?.dataPlaces === undefined || reported.deleting || isLeaving(reported)) return;
-  const vm = followMountPoints(tx, forgetDetached(tx, reported));
+  const vm = updateMountPoints(tx, forgetDetached(tx, reported));
   const next = withReportedPlaces(tx.state, vm);
   if (same(next.dataPlaces, vm.dataPlaces) && same(next.home, vm.home)) return;
   tellDroppedPlaces(tx, vm, next);

@@ -8,7 +8,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { declarationOf } from './declared.ts';
 
 /** Stores the VM with each volume at its place in the installed build. */
-export function followMountPoints(tx: Transaction, vm: Vm): Vm {
+export function updateMountPoints(tx: Transaction, vm: Vm): Vm {
   const places = vm.status.evaluated?.places ?? [];
   let next = vm;
   for (const volume of vmVolumes(vm)) {

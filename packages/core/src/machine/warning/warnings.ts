@@ -33,11 +33,11 @@ import { setProgress } from '../set/progress.ts';
 import { vmsOfProject } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
+import { maintenanceProblems } from './backup-maintenance.ts';
 import { comparisonProblems } from './comparisons.ts';
 import { copiesOf } from './copies.ts';
 import { fullShareProblem, unprotectedProblem } from './data-places.ts';
 import { certificateExpiries, keyExpiries } from './expiries.ts';
-import { followUpProblems } from './follow-ups.ts';
 import { followProblems } from './follows.ts';
 import { harmfulEvents, lostWrites } from './losses.ts';
 import { poolSpaceProblems } from './pool-space.ts';
@@ -204,9 +204,9 @@ export function* warningsOfFollows(state: ClusterState, wallMs: number): Generat
 }
 
 /** The warnings about the copies, checks and tests of schedules at the wall-clock time `wallMs`. */
-export function* followUpWarnings(state: ClusterState, wallMs: number): Generator<Warning> {
+export function* maintenanceWarnings(state: ClusterState, wallMs: number): Generator<Warning> {
   for (const schedule of state.table('backupschedule').all()) {
-    for (const [type, { code, message }] of followUpProblems(state, schedule, wallMs))
+    for (const [type, { code, message }] of maintenanceProblems(state, schedule, wallMs))
       yield warning(schedule, type, code, message);
   }
 }
@@ -358,7 +358,7 @@ export function generalWarnings(state: ClusterState, wallMs: number): Warning[] 
     ...clusterWarnings(state),
     ...lossWarnings(state, wallMs),
     ...warningsOfFollows(state, wallMs),
-    ...followUpWarnings(state, wallMs),
+    ...maintenanceWarnings(state, wallMs),
     ...expiryWarnings(state, wallMs),
   ];
 }

@@ -5,7 +5,7 @@ import { labelsSchema, nameSchema } from '../names.ts';
 import { since } from '../since.ts';
 import { retentionSchema } from '../snapshot/retention.ts';
 import { vmNameSchema } from '../vm/vm-name.ts';
-import { followUpSchema } from './backup-follow-ups.ts';
+import { maintenanceTaskSchema } from './backup-maintenance.ts';
 
 const daysSchema = z.int().min(1).max(366);
 
@@ -81,7 +81,7 @@ export const backupScheduleSchema = z.strictObject({
   /** The job of its first backup in command format 7. A deleted VM without a backup since then keeps all that it has. */
   agingIndex: z.int().min(1).optional(),
   /** A copy comes first. */
-  followUps: z.array(followUpSchema).max(4).optional(),
+  followUps: z.array(maintenanceTaskSchema).max(4).optional(),
   modifiedIndex: z.int(),
   /** Absent unless `n3xctl apply` manages it. */
   collection: collectionMarkSchema.optional(),

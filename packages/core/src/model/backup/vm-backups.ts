@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { nameSchema } from '../names.ts';
 import { vmNameSchema } from '../vm/vm-name.ts';
 import { snapshotIdSchema } from '../volume/volume.ts';
-import { attemptsSchema } from './backup-follow-ups.ts';
+import { attemptsSchema } from './backup-maintenance.ts';
 
 /** Maximum number of backup targets of a cluster. */
 export const TARGETS_MAX = 16;

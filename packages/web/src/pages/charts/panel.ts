@@ -4,7 +4,7 @@ import type { Point, Series } from '@n3x/core/api/usage-history-routes';
 import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { useParameter } from '../../live/address.ts';
-import { follow, type Reading } from '../../live/reading.ts';
+import { type Reading, watch } from '../../live/reading.ts';
 import { Chart, momentText } from '../../parts/chart.ts';
 import { box, choice, dim, type View } from '../../parts/elements.ts';
 import { type Resource, SUBJECTS, type Values } from './subjects.ts';
@@ -46,7 +46,7 @@ function usePolled<T>(
       last = reading.data;
       setState({ key, reading });
     };
-    const { refresh, stop } = follow((signal) => load(signal, last), [], show);
+    const { refresh, stop } = watch((signal) => load(signal, last), [], show);
     const timer = setInterval(refresh, intervalMs);
     return () => {
       clearInterval(timer);

@@ -6,7 +6,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { call, LOCAL } from '../../api/client.ts';
 import { seesCluster } from '../../live/caller.ts';
 import { useCell } from '../../live/cell.ts';
-import { follow, type Reading } from '../../live/reading.ts';
+import { type Reading, watch } from '../../live/reading.ts';
 import { listBriefly, vms } from '../../live/vms.ts';
 import { card, dim, type View } from '../../parts/elements.ts';
 import { objectLink, vmBadge } from '../../parts/objects.ts';
@@ -57,7 +57,7 @@ function comparison(past: readonly VmBrief[], present: readonly VmBrief[]): View
 export function Past({ at }: { at: number }): View {
   const [reading, setReading] = useState<Reading<Moment>>({});
   const { data: present = [] } = useCell(vms);
-  useEffect(() => follow((signal) => momentAt(at, signal), [], setReading).stop, [at]);
+  useEffect(() => watch((signal) => momentAt(at, signal), [], setReading).stop, [at]);
   return loaded(reading, (moment) =>
     h(
       'div',

@@ -5,7 +5,7 @@ import { useState } from 'preact/hooks';
 import { send } from '../../api/client.ts';
 import { useParameter } from '../../live/address.ts';
 import { governed } from '../../live/caller.ts';
-import { useFollowed } from '../../live/reading.ts';
+import { useWatched } from '../../live/reading.ts';
 import { ctl } from '../../parts/command.ts';
 import { age, badge, box, button, choice, notice, type View } from '../../parts/elements.ts';
 import { useListing } from '../../parts/listing.ts';
@@ -41,7 +41,7 @@ export function AuditPage(): View {
   const scopes = governed();
   const project = chosen || scopes[0] || undefined;
   const query = { project, limit, refused: only === 'refused' };
-  const reading = useFollowed(
+  const reading = useWatched(
     JSON.stringify([query, round]),
     async (signal) => parsed(await (await send('getAudit', { query }, signal)).text()),
     [],

@@ -1,11 +1,11 @@
 /** Backups with their jobs, schedules and targets. */
 import { formatSpan } from '@n3x/cli/sdk/texts/age';
-import { clusterText, followUpText, jobVm, keepText, progressText } from '@n3x/cli/sdk/texts/backup-summary';
+import { clusterText, jobVm, keepText, maintenanceText, progressText } from '@n3x/cli/sdk/texts/backup-summary';
 import type { BackupView, JobView, ScheduleView, TargetView } from '@n3x/core/api/vm-backup-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';
 import { call, LOCAL, PATIENT } from '../../api/client.ts';
-import { useFollowed, useRead } from '../../live/reading.ts';
+import { useRead, useWatched } from '../../live/reading.ts';
 import { action } from '../../parts/action.ts';
 import { ctl } from '../../parts/command.ts';
 import { age, badge, box, card, code, dim, notice, type View } from '../../parts/elements.ts';
@@ -48,7 +48,7 @@ function backupActions(one: BackupView): View {
 
 /** Each list runs restic. So it is read again only when `version` changes, and not for the progress of a job. */
 function Stored({ vm, version }: { vm: string | undefined; version: string }): View {
-  const reading = useFollowed(
+  const reading = useWatched(
     version,
     (signal) => call('listBackups', { ...PATIENT, query: { ...LOCAL, vm } }, signal),
     [],
@@ -115,9 +115,9 @@ function timesCell({ settings, nextAtMs }: ScheduleView): View {
   return [some(settings.at), ' ', dim(settings.timeZone), box('dim', `next in ${formatSpan(nextAtMs - Date.now())}`)];
 }
 
-function followUpsCell(schedule: ScheduleView): View {
+function maintenanceCell(schedule: ScheduleView): View {
   return schedule.followUps?.map((one) =>
-    box('dim', one.problem ? badge('bad', one.type) : one.type, ' ', followUpText(schedule, one, Date.now())),
+    box('dim', one.problem ? badge('bad', one.type) : one.type, ' ', maintenanceText(schedule, one, Date.now())),
   );
 }
 
@@ -166,7 +166,7 @@ function Schedules({ vm, targets }: { vm: string | undefined; targets: readonly 
           { head: 'At', cell: timesCell },
           { head: 'Keep', cell: ({ settings }) => keepText(settings.keep) },
           { head: 'Target', cell: ({ settings }) => settings.target },
-          { head: 'VMs', classes: 'prose named', cell: (one) => [some(one.vms) || 'none', followUpsCell(one)] },
+          { head: 'VMs', classes: 'prose named', cell: (one) => [some(one.vms) || 'none', maintenanceCell(one)] },
           actionColumn<ScheduleView>((one) => scheduleActions(one, targets)),
         ],
       }),

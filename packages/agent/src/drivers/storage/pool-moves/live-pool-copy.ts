@@ -9,7 +9,7 @@ import { replaceLink } from '../../../base/guarded-files.ts';
 import { pause } from '../../../base/waiting.ts';
 import {
   areReady,
-  followWrites,
+  mirrorWrites,
   NEEDS_GRANULARITY,
   ownJobs,
   removeMirrors,
@@ -120,7 +120,7 @@ export class LivePoolCopy {
     if (way === 'prefilled') {
       if (!(source.driver instanceof DirectoryPool)) await dropCached(source.image);
       await this.#copy.fill(signal, () => withControl(guest, async () => undefined));
-      await withControl(guest, followWrites);
+      await withControl(guest, mirrorWrites);
     }
     if (!(await this.#catchUp(signal, way !== 'active'))) {
       if (way === 'prefilled')

@@ -98,7 +98,7 @@ export class CopyTarget implements DiskMirror {
   }
 
   /** QEMU refuses a new size while its job runs. Call this afterwards, in case the volume grew just as the job began. */
-  async followGrowth(): Promise<void> {
+  async matchGrowth(): Promise<void> {
     const bytes = await this.#from.bytes();
     if (this.#file === undefined || bytes <= (await this.#file.stat()).size) return;
     await this.#to.driver.grow(this.#to.directory, bytes);

@@ -153,7 +153,7 @@ export class LiveCopies {
   async #tidy(guest: RunningGuest, startTicks: string | undefined, targets: readonly CopyTarget[]): Promise<void> {
     if (!(await this.#remove(guest, startTicks))) return void this.#keepRemoving(guest, startTicks);
     for (const target of targets) {
-      await target.followGrowth().catch((error: unknown) => {
+      await target.matchGrowth().catch((error: unknown) => {
         this.#journal.log('warn', 'volume.growthNotAnnounced', { vm: guest.name, error: describeError(error) });
       });
     }

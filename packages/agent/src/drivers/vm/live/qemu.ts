@@ -70,15 +70,15 @@ export async function enableCapabilities(qemu: Qmp, ...names: readonly string[])
   await qemu.execute('migrate-set-capabilities', { capabilities });
 }
 
-/** Follows the migration until `isThere`. Rejects when that does, or when the connection ends. */
-export async function followMigration(
+/** Polls the migration until `isDone`. Rejects when that does, or when the connection ends. */
+export async function pollMigration(
   qemu: Qmp,
-  isThere: (migration: Migration) => boolean | Promise<boolean>,
+  isDone: (migration: Migration) => boolean | Promise<boolean>,
   pauseMs = POLL_MS,
 ): Promise<Migration> {
   for (;;) {
     const migration = await qemu.execute('query-migrate');
-    if (await isThere(migration)) return migration;
+    if (await isDone(migration)) return migration;
     // The next question meets any lasting error.
     await qemu.event(undefined, pauseMs).catch(() => undefined);
   }
@@ -134,7 +134,7 @@ export async function resumeMoved(qemu: Qmp): Promise<number> {
   return atMs;
 }
 
-/** A test for {@link followMigration} that throws when the migration has failed. */
+/** A test for {@link pollMigration} that throws when the migration has failed. */
 export function reaches(wanted: string): (migration: Migration) => boolean {
   return ({ status, 'error-desc': why }) => {
     if (status === 'failed' || status === 'cancelled')

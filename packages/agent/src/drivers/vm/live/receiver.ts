@@ -17,8 +17,8 @@ import {
   cpuFeatures,
   drivesToCopy,
   enableCapabilities,
-  followMigration,
   openMoveSocket,
+  pollMigration,
   reaches,
   storeDiskOf,
 } from './qemu.ts';
@@ -159,7 +159,7 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
   const { pausedMs } = await peer.hear('letGo');
   session.pausedAtMs = performance.now() - pausedMs;
   const isFinished = session.limit(FINISH_MS, 'its copies did not reach the disk in time');
-  await followMigration(qemu, reaches('completed'), 5);
+  await pollMigration(qemu, reaches('completed'), 5);
   await qemu.execute('nbd-server-stop');
   last.abort();
   await session.within(synced);

@@ -11,8 +11,8 @@ import {
   cpuFeatures,
   drivesToCopy,
   enableCapabilities,
-  followMigration,
   openMoveSocket,
+  pollMigration,
   reaches,
   resumeMoved,
   storeDiskOf,
@@ -64,7 +64,7 @@ async function sendMemory(sending: Sending, qemu: Qmp, disks: DiskSender): Promi
   let sentBytes = 0;
   let sentAtMs = performance.now();
   let polledAtMs = 0;
-  await followMigration(qemu, async (migration) => {
+  await pollMigration(qemu, async (migration) => {
     if (reaches('pre-switchover')(migration)) return true;
     await refuseStandstill(qemu, 'io-error', 'finish-migrate');
     const nowMs = performance.now();
@@ -115,7 +115,7 @@ export async function send(sending: Sending): Promise<void> {
   session.limit(PAUSE_MS, `the guest stood still for ${PAUSE_MS / 1000} s`);
   await disks.finish();
   await qemu.execute('migrate-continue', { state: 'pre-switchover' });
-  const { downtime: pausedMs = 0 } = await followMigration(qemu, reaches('completed'), 5);
+  const { downtime: pausedMs = 0 } = await pollMigration(qemu, reaches('completed'), 5);
   if (!order.hasQuorum()) throw new Error('the cluster had no quorum for the hand-over');
   session.signal.throwIfAborted();
   session.tell({ phase: 'letGo', sinceMs: bootMs() });
@@ -127,7 +127,7 @@ export async function takeBack(guest: Guest): Promise<void> {
   using qemu = await openMoveSocket(guest);
   await qemu.execute('migrate_cancel');
   const deadline = performance.now() + STUCK_MS;
-  await followMigration(qemu, async ({ status }) => {
+  await pollMigration(qemu, async ({ status }) => {
     if (performance.now() > deadline) throw new Error(`its migration is still ${status}`);
     return ENDED.includes(status) && (await qemu.runState()) !== 'finish-migrate';
   });

@@ -133,7 +133,7 @@ async function showTrial(context: SwitchContext, open: OpenSwitch, log: GuestLog
 }
 
 /** Asks the guest until the switch is decided, and cancels its timer once the record allows that. Rejects like {@link beginSwitch}. */
-export async function followSwitch(context: SwitchContext, open: OpenSwitch): Promise<void> {
+export async function pollSwitch(context: SwitchContext, open: OpenSwitch): Promise<void> {
   const { guest, signal } = open;
   const side = new GuestSide(guest, open.record.id, signal);
   const beganMs = performance.now();

@@ -72,10 +72,10 @@ export class Switches {
         { runner, generation, attempt, probes, keptRunner: lastKept(record) },
         'sending',
       );
-      this.#work(next, { phase: 'sending' }, async ({ beginSwitch, followSwitch }, open) => {
+      this.#work(next, { phase: 'sending' }, async ({ beginSwitch, pollSwitch }, open) => {
         // Both would use the same folders.
         await known.work;
-        if (await beginSwitch(this.#context, open, action, this.#packing)) await followSwitch(this.#context, open);
+        if (await beginSwitch(this.#context, open, action, this.#packing)) await pollSwitch(this.#context, open);
       });
     });
   }
@@ -121,7 +121,7 @@ export class Switches {
     const known = this.#remember(guest, record);
     if (record?.phase === 'sending') known.progress = { phase: 'interrupted' };
     if (record?.phase === 'activating')
-      this.#work(known, { phase: 'unknown' }, ({ followSwitch }, open) => followSwitch(this.#context, open));
+      this.#work(known, { phase: 'unknown' }, ({ pollSwitch }, open) => pollSwitch(this.#context, open));
     return known;
   }
 

@@ -6,7 +6,7 @@ import {
   channelProblem,
   degradedMirror,
   differingVolumes,
-  followUpWarnings,
+  maintenanceWarnings,
   targetWarnings,
   unrecordedProblem,
 } from '@n3x/core/machine/warning/warnings';
@@ -65,7 +65,7 @@ const targets: Check = async (survey) => {
     const found = [...targetWarnings(target)].map(({ message }) => warn(`backup target ${target.name}: ${message}`));
     return found.length > 0 ? found : ok('no job has reported damage in a backup target, or a failed prune');
   });
-  const ofSchedules = [...followUpWarnings(state, Date.now())];
+  const ofSchedules = [...maintenanceWarnings(state, Date.now())];
   return [
     ...ofFiles,
     ...ofTargets,

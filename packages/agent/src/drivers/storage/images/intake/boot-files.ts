@@ -38,11 +38,11 @@ export async function bootFilesOfFat({ read }: Content, start: number): Promise<
       if ((entry.readUInt8(11) & 8) !== 0) continue;
       const parts = [entry.toString('latin1', 0, 8).trim(), entry.toString('latin1', 8, 11).trim()];
       const first = entry.readUInt16LE(26) + (bits === 32 ? entry.readUInt16LE(20) * 65_536 : 0);
-      directory.set(parts.filter(Boolean).join('.').toUpperCase(), () => follow(first));
+      directory.set(parts.filter(Boolean).join('.').toUpperCase(), () => readChain(first));
     }
     return directory;
   };
-  const follow = async (first: number): Promise<Directory> => {
+  const readChain = async (first: number): Promise<Directory> => {
     const chain: Buffer[] = [];
     for (let at = first; at >= 2 && at < clusters + 2 && chain.length * clusterBytes < DIRECTORY_BYTES_MAX; ) {
       chain.push(await read(data + (at - 2) * clusterBytes, clusterBytes));
@@ -51,7 +51,7 @@ export async function bootFilesOfFat({ read }: Content, start: number): Promise<
     }
     return parse(Buffer.concat(chain));
   };
-  return await bootFiles(bits === 32 ? await follow(boot.readUInt32LE(44)) : parse(await read(root, rootBytes)));
+  return await bootFiles(bits === 32 ? await readChain(boot.readUInt32LE(44)) : parse(await read(root, rootBytes)));
 }
 
 /** The directory that a record describes (ECMA-119, 9.1). */

@@ -24,7 +24,7 @@ export const BACKUP_CHECKED = rule('S8 backup-checked', {
 });
 
 /** What the rules know from outside the log. */
-export interface FollowUpFacts {
+export interface MaintenanceFacts {
   repository(name: string): Repository;
   /** The backups of a schedule whose jobs went well, unless a user has asked to delete them or a later one. */
   owed(schedule: string): Kept[];
@@ -41,7 +41,7 @@ export function newestStateIn({ states }: Repository): number {
   return Math.max(0, ...[...states.values()].map(({ index }) => index));
 }
 
-function checkCopied(schedule: string, repository: Repository, facts: FollowUpFacts): void {
+function checkCopied(schedule: string, repository: Repository, facts: MaintenanceFacts): void {
   const { name, snapshots } = repository;
   if (newestStateIn(repository) < facts.stateIndex)
     throw new Violation(BACKUP_COPIED, `${name} counts as current, but lacks the state as of ${facts.stateIndex}`);
@@ -52,7 +52,7 @@ function checkCopied(schedule: string, repository: Repository, facts: FollowUpFa
   }
 }
 
-function checkPassed(before: BackupSchedule, after: BackupSchedule, job: BackupJob, facts: FollowUpFacts): void {
+function checkPassed(before: BackupSchedule, after: BackupSchedule, job: BackupJob, facts: MaintenanceFacts): void {
   for (const { type, target, passedAtMs, behindIndex } of after.followUps ?? []) {
     const was = before.followUps?.find((one) => one.type === type && one.target === target);
     if (type === 'copy' && behindIndex === undefined && was?.behindIndex !== undefined)
@@ -85,11 +85,11 @@ function checkUndisturbed(state: ClusterState): void {
 }
 
 /** Checks an entry that has changed a job. */
-export function checkFollowUps(
+export function checkMaintenance(
   state: ClusterState,
   job: BackupJob,
   changes: readonly ObjectChange[],
-  facts: FollowUpFacts,
+  facts: MaintenanceFacts,
 ): void {
   checkUndisturbed(state);
   for (const { before, object } of changes)

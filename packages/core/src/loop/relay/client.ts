@@ -8,7 +8,7 @@ import { CONTROL_OPTIONS } from '../../control/decision.ts';
 import { hostZone } from '../../model/host/host.ts';
 import { leaseTimingOf, renewEveryMs } from '../../model/host/lease-timing.ts';
 import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
-import type { ConfirmMessage, FeedMessage, FollowMessage, SnapshotChunk } from '../../wire/peer-message.ts';
+import type { ConfirmMessage, FeedMessage, SnapshotChunk, SubscribeMessage } from '../../wire/peer-message.ts';
 import { GIVE_UP_MS } from '../snapshot-sender.ts';
 import { RelayChoice, type RelayView } from './choice.ts';
 import type { RelayParts } from './parts.ts';
@@ -34,8 +34,8 @@ const CROWD_HOSTS = 67;
 /** Maximum number of unconfirmed heartbeats that are remembered. */
 const BEATS_KEPT = 32;
 
-/** One agent, for as long as it follows relays. Times are monotonic, in ms. */
-export class Following {
+/** One agent, for as long as it uses relays. Times are monotonic, in ms. */
+export class RelayClient {
   readonly choice: RelayChoice;
   /** When it last had all entries that a relay had confirmed. Later proposals may be among the entries that it lacks. */
   caughtUpMs: number;
@@ -106,7 +106,7 @@ export class Following {
     if (!isOpen) return;
     if (this.isLost && id === this.choice.relay) this.#makeWay();
     if (id === this.choice.relay) this.#beginAgain();
-    else this.#follow(id, { wants: 'nothing' });
+    else this.#subscribe(id, { wants: 'nothing' });
   }
 
   tick(nowMs: number): void {
@@ -116,7 +116,7 @@ export class Following {
     if (this.#parts.consensus.applied.index >= this.#confirmedIndex) this.caughtUpMs = nowMs;
     if (nowMs >= this.#spareMs) {
       this.#spareMs = nowMs + SPARE_MS;
-      for (const id of this.choice.linked) if (id !== this.choice.relay) this.#follow(id, { wants: 'nothing' });
+      for (const id of this.choice.linked) if (id !== this.choice.relay) this.#subscribe(id, { wants: 'nothing' });
     }
     // In a crowd, the relay in use gets its time first. If it fails, the agent dials one more.
     if (this.isLost && !(this.isInCrowd && this.#connected.has(this.choice.relay))) this.choice.linkAll(this.#view);
@@ -135,7 +135,7 @@ export class Following {
     if (relay !== this.#reported.relay) {
       const name = this.#parts.state().host(relay)?.name;
       this.#parts.journal.log(this.#failures > 1 ? 'debug' : 'info', 'relay.following', { name, relay });
-      if (this.#reported.relay !== NONE) this.#follow(this.#reported.relay, { wants: 'nothing' });
+      if (this.#reported.relay !== NONE) this.#subscribe(this.#reported.relay, { wants: 'nothing' });
       this.#reported.relay = relay;
       this.#beginAgain();
     }
@@ -146,9 +146,10 @@ export class Following {
       this.#waitingSinceMs ??= this.#nowMs;
       this.#sentMs.set(++this.#beat, this.#nowMs).delete(this.#beat - BEATS_KEPT);
       // A host that gives itself leases must find a leader before that one gives its VMs away.
-      for (const id of this.#parts.runsAlone() ? this.choice.linked : [relay]) this.#follow(id, { beat: this.#beat });
+      for (const id of this.#parts.runsAlone() ? this.choice.linked : [relay])
+        this.#subscribe(id, { beat: this.#beat });
       this.#parts.renewLease();
-    } else if (this.#parts.consensus.applied.index !== this.#reported.applied) this.#follow(relay, {});
+    } else if (this.#parts.consensus.applied.index !== this.#reported.applied) this.#subscribe(relay, {});
   }
 
   /** Like `Consensus.propose`. */
@@ -163,7 +164,7 @@ export class Following {
 
   /** Like `Consensus.readIndex`. */
   readIndex(context: string): void {
-    this.#follow(this.choice.relay, { read: context });
+    this.#subscribe(this.choice.relay, { read: context });
   }
 
   /** Handles a confirmation. A late one from a former relay counts too, and shows how slow the link is. */
@@ -215,7 +216,7 @@ export class Following {
   fed(from: NodeId, { term, after, entries }: FeedMessage): void {
     const { node } = this.#parts.consensus;
     if (after <= node.committed) node.learn(term, entries);
-    else if (from === this.choice.relay) this.#follow(from, { wants: 'again' });
+    else if (from === this.choice.relay) this.#subscribe(from, { wants: 'again' });
   }
 
   /** Whether to take a piece of a snapshot from this host. The pieces of two relays would displace each other. */
@@ -252,10 +253,10 @@ export class Following {
     this.#reviewMs = this.#nowMs + laterMs + meanMs / 2 + this.#parts.random.below(meanMs);
   }
 
-  #follow(to: NodeId, { wants = 'next', beat = 0, read = '' }: Partial<FollowMessage>): void {
+  #subscribe(to: NodeId, { wants = 'next', beat = 0, read = '' }: Partial<SubscribeMessage>): void {
     const applied = this.#parts.consensus.applied.index;
     if (wants !== 'nothing') this.#reported.applied = applied;
-    this.#parts.transport.send(to, { type: 'follow', applied, wants, beat, read });
+    this.#parts.transport.send(to, { type: 'subscribe', applied, wants, beat, read });
   }
 
   /** Another relay would begin the snapshot from its start. */

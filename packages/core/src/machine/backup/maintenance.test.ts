@@ -3,8 +3,8 @@ import { BackupControl } from '../../control/backups.ts';
 import { nextStep } from '../../host/backups/steps.ts';
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
-import { standingOf } from '../warning/follow-ups.ts';
-import { followUpWarnings } from '../warning/warnings.ts';
+import { standingOf } from '../warning/backup-maintenance.ts';
+import { maintenanceWarnings } from '../warning/warnings.ts';
 import type { BackupCommand } from './commands.ts';
 import { isDue } from './due.ts';
 import { activeJobs } from './queue.ts';
@@ -59,7 +59,7 @@ class Scheduled extends DataCluster {
   }
 
   get warnings(): string[] {
-    return [...followUpWarnings(this.state, this.wallMs)].map(({ code }) => code);
+    return [...maintenanceWarnings(this.state, this.wallMs)].map(({ code }) => code);
   }
 }
 
@@ -152,7 +152,7 @@ t.test('a test without room says that the boot was not checked', async (t) => {
   const lab = new Scheduled({ testDays: 30 });
   for (const hostId of [1, 2, 3]) lab.pool(hostId, { sizeMib: 50 });
   t.equal(lab.after(), '');
-  const [warning] = followUpWarnings(lab.state, lab.wallMs);
+  const [warning] = maintenanceWarnings(lab.state, lab.wallMs);
   t.match(warning?.message, /^its test of db failed: its boot was not checked: no host can take the data/);
   const { index } = lab.state;
   lab.after(HOUR);

@@ -1,10 +1,10 @@
 /** Whether the copies, checks and tests of a schedule are as asked. Lists and warnings take their answer from here. */
 import { firstFew } from '../../base/first-few.ts';
-import type { FollowUp, Standing } from '../../model/backup/backup-follow-ups.ts';
+import type { MaintenanceTask, Standing } from '../../model/backup/backup-maintenance.ts';
 import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
 import type { WarningCode } from '../../model/warning/warning.ts';
 import { latest, OVERDUE_HOURS } from '../backup/due.ts';
-import { intervalMs, isFilling, testedVms } from '../backup/follow-up-due.ts';
+import { intervalMs, isFilling, testedVms } from '../backup/maintenance-due.ts';
 import { goodIn, scheduledOf } from '../backup/record.ts';
 import type { ClusterState } from '../state/state.ts';
 
@@ -20,16 +20,16 @@ interface Problem {
 }
 
 type Judged = Omit<Standing, 'problem'> & { readonly problem: Problem | undefined };
-/** Whether a follow-up is overdue, if it was last in order at one of these times. */
+/** Whether a maintenance task is overdue, if it was last in order at one of these times. */
 type IsLate = (...times: number[]) => boolean;
 
-function copyProblem({ target, failed, behindIndex }: FollowUp, isLate: IsLate): Problem | undefined {
+function copyProblem({ target, failed, behindIndex }: MaintenanceTask, isLate: IsLate): Problem | undefined {
   if (behindIndex !== undefined && isLate())
     return { code: 'BackupCopyOverdue', message: `its copy to ${target} is ${LATE}: ${failed?.message ?? JOBS}` };
   return failed && { code: 'BackupCopyFailed', message: `its copy to ${target} failed: ${failed.message}` };
 }
 
-function verifyProblem({ target, failed, passedAtMs = 0 }: FollowUp, isLate: IsLate): Problem | undefined {
+function verifyProblem({ target, failed, passedAtMs = 0 }: MaintenanceTask, isLate: IsLate): Problem | undefined {
   if (failed !== undefined)
     return { code: 'BackupVerifyFailed', message: `its check of ${target} failed: ${failed.message}` };
   if (!isLate(passedAtMs)) return undefined;
@@ -53,7 +53,7 @@ function ofTests(state: ClusterState, schedule: BackupSchedule, isLate: IsLate):
   return { passedAtMs, problem: late.length === 0 ? undefined : { code: 'BackupTestOverdue', message } };
 }
 
-/** The follow-ups of a schedule at the wall-clock time `wallMs`. */
+/** The maintenance tasks of a schedule at the wall-clock time `wallMs`. */
 export function standingOf(state: ClusterState, schedule: BackupSchedule, wallMs: number): Judged[] {
   return (schedule.followUps ?? []).map((one) => {
     const { type, target, sinceMs, passedAtMs = null } = one;
@@ -65,7 +65,11 @@ export function standingOf(state: ClusterState, schedule: BackupSchedule, wallMs
 }
 
 /** At most one problem of each type. A target that is damaged, or that takes no copies, has its warning already. */
-export function followUpProblems(state: ClusterState, schedule: BackupSchedule, wallMs: number): Map<string, Problem> {
+export function maintenanceProblems(
+  state: ClusterState,
+  schedule: BackupSchedule,
+  wallMs: number,
+): Map<string, Problem> {
   const problems = new Map<string, Problem>();
   for (const { type, target, problem } of standingOf(state, schedule, wallMs)) {
     const isAway = isFilling(schedule, target) && problems.has('copy');

@@ -1,19 +1,19 @@
-/** Creates the jobs for the follow-ups of schedules. Each command is void unless its work is due. */
+/** Creates the jobs for the maintenance tasks of schedules. Each command is void unless its work is due. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Entry } from '../kind.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import type { BackupCommand } from './commands.ts';
-import { dueFollowUp, dueTest } from './follow-up-due.ts';
-import { noteTest } from './follow-up-record.ts';
+import { dueMaintenance, dueTest } from './maintenance-due.ts';
+import { noteTest } from './maintenance-record.ts';
 import { addJob } from './queue.ts';
 import { applyBackupRestore } from './read.ts';
 import { goodIn } from './record.ts';
 
 /** `backupFollowUp`. */
-export function applyFollowUp(tx: Transaction, command: BackupCommand<'backupFollowUp'>): Verdict {
+export function applyMaintenance(tx: Transaction, command: BackupCommand<'backupFollowUp'>): Verdict {
   const schedule = tx.state.table('backupschedule').get(command.schedule);
-  const due = schedule && dueFollowUp(tx.state, schedule, tx.atMs);
+  const due = schedule && dueMaintenance(tx.state, schedule, tx.atMs);
   const host = tx.state.host(command.on);
   if (schedule === undefined || due === undefined || host === undefined) return unchanged();
   const source = due.type === 'copy' && { source: schedule.settings.target };

@@ -1,10 +1,10 @@
 /**
- * When the follow-ups of a schedule are due. The leader asks this before it proposes, and `apply` asks again. A time in
+ * When the maintenance tasks of a schedule are due. The leader asks this before it proposes, and `apply` asks again. A time in
  * the future counts as long ago, so a wrong clock costs an extra job, and stops none.
  */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
-import type { Attempts, FollowUp } from '../../model/backup/backup-follow-ups.ts';
 import type { BackupJob } from '../../model/backup/backup-job.ts';
+import type { Attempts, MaintenanceTask } from '../../model/backup/backup-maintenance.ts';
 import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
@@ -22,8 +22,8 @@ const CHECK_RETRY_MS = 6 * HOUR_MS;
 /** A copy waits at most this many ms for the other backups of its schedule. */
 const GATHER_MS = HOUR_MS;
 
-/** The time between two follow-ups in ms. A copy has none. */
-export function intervalMs({ settings }: BackupSchedule, type: FollowUp['type']): number {
+/** The time between two maintenance tasks in ms. A copy has none. */
+export function intervalMs({ settings }: BackupSchedule, type: MaintenanceTask['type']): number {
   const days = { copy: 0, verify: settings.verifyDays, test: settings.testDays }[type];
   return (days ?? 0) * 24 * HOUR_MS;
 }
@@ -43,14 +43,14 @@ function isCheckDue(attempts: Attempts, everyMs: number, nowMs: number): boolean
   return nowMs - latest(nowMs, [attempts.passedAtMs ?? 0]) >= everyMs;
 }
 
-function isCopyDue(state: ClusterState, { name }: BackupSchedule, copy: FollowUp, nowMs: number): boolean {
+function isCopyDue(state: ClusterState, { name }: BackupSchedule, copy: MaintenanceTask, nowMs: number): boolean {
   if (copy.behindIndex === undefined || !hasWaited(copy, COPY_RETRIES, nowMs)) return false;
   const gathers = nowMs - latest(nowMs, [copy.sinceMs]) < GATHER_MS;
   const jobs = activeJobs(state).filter(({ schedule }) => schedule === name);
   return !jobs.some(({ type }) => type === 'copy' || (gathers && type === 'backup'));
 }
 
-function isVerifyDue(state: ClusterState, schedule: BackupSchedule, verify: FollowUp, nowMs: number): boolean {
+function isVerifyDue(state: ClusterState, schedule: BackupSchedule, verify: MaintenanceTask, nowMs: number): boolean {
   if (isFilling(schedule, verify.target)) return false;
   if (!isCheckDue(verify, intervalMs(schedule, 'verify'), nowMs)) return false;
   // A check of an empty target would pass, and leave the first backups unread for a whole interval.
@@ -62,7 +62,11 @@ function isVerifyDue(state: ClusterState, schedule: BackupSchedule, verify: Foll
 }
 
 /** The copy or the check of a target that a schedule needs next. */
-export function dueFollowUp(state: ClusterState, schedule: BackupSchedule, nowMs: number): FollowUp | undefined {
+export function dueMaintenance(
+  state: ClusterState,
+  schedule: BackupSchedule,
+  nowMs: number,
+): MaintenanceTask | undefined {
   return schedule.followUps?.find((one) =>
     one.type === 'copy'
       ? isCopyDue(state, schedule, one, nowMs)

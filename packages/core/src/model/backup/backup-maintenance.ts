@@ -1,18 +1,21 @@
-/** Follow-ups: what a schedule does with its backups. It copies them, verifies their targets, and boots them as a test. */
+/**
+ * The maintenance tasks of a schedule: it copies its backups, verifies their targets, and boots them as a test. The state and the
+ * API keep them in the field `followUps`.
+ */
 import { z } from 'zod';
 import { nameSchema } from '../names.ts';
 
-/** How a follow-up has gone. Times are ms since 1970. */
+/** How a maintenance task has gone. Times are ms since 1970. */
 export const attemptsSchema = z.strictObject({
   passedAtMs: z.number().optional(),
   /** Present if the last attempt has failed. `count` decides how long the next one waits. */
   failed: z.strictObject({ atMs: z.number(), count: z.int().min(0), message: z.string().max(512) }).optional(),
 });
-/** How a follow-up has gone. */
+/** How a maintenance task has gone. */
 export type Attempts = z.infer<typeof attemptsSchema>;
 
-/** One follow-up of a schedule in one target. The attempts of tests are stored with each VM. */
-export const followUpSchema = attemptsSchema.extend({
+/** One maintenance task of a schedule in one target. The attempts of tests are stored with each VM. */
+export const maintenanceTaskSchema = attemptsSchema.extend({
   type: z.enum(['copy', 'verify', 'test']),
   target: nameSchema,
   /** When it was turned on. For a copy that is behind, since when it is. */
@@ -22,17 +25,17 @@ export const followUpSchema = attemptsSchema.extend({
   /** Set if the last copy has failed only for some backups. So its target works. */
   isPartial: z.literal(true).optional(),
 });
-/** One follow-up of a schedule in one target. */
-export type FollowUp = z.infer<typeof followUpSchema>;
+/** One maintenance task of a schedule in one target. */
+export type MaintenanceTask = z.infer<typeof maintenanceTaskSchema>;
 
-/** A follow-up as users see it. */
+/** A maintenance task as users see it. */
 export const standingSchema = z.object({
-  type: followUpSchema.shape.type,
+  type: maintenanceTaskSchema.shape.type,
   target: z.string(),
   /** Null until it has passed. For tests, the VM with the oldest result counts. */
   passedAtMs: z.number().nullable(),
   /** Present if it has failed or is overdue. `code` is the code of its warning. */
   problem: z.object({ code: z.string(), message: z.string() }).optional(),
 });
-/** A follow-up as users see it. */
+/** A maintenance task as users see it. */
 export type Standing = z.infer<typeof standingSchema>;

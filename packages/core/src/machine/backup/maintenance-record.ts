@@ -1,6 +1,7 @@
-/** Records how the follow-ups of schedules have gone. */
-import type { Attempts, FollowUp } from '../../model/backup/backup-follow-ups.ts';
+/** Records how the maintenance tasks of schedules have gone. */
+
 import type { BackupJob } from '../../model/backup/backup-job.ts';
+import type { Attempts, MaintenanceTask } from '../../model/backup/backup-maintenance.ts';
 import { type BackupSchedule, targetsOf } from '../../model/backup/backup-schedule.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
@@ -11,11 +12,11 @@ import { goodIn, putScheduled, scheduledOf } from './record.ts';
 
 type Result = Pick<BackupCommand<'backupEnd'>, 'ok' | 'message' | 'tookMs' | 'state'>;
 
-/** Stores a schedule with a record for each follow-up that its settings ask for. */
+/** Stores a schedule with a record for each maintenance task that its settings ask for. */
 export function putSchedule(tx: Transaction, { followUps: known = [], ...schedule }: BackupSchedule): BackupSchedule {
   const { target, copyTo, verifyDays, testDays } = schedule.settings;
   const sinceMs = tx.atMs;
-  const asked: FollowUp[] = [];
+  const asked: MaintenanceTask[] = [];
   if (copyTo !== undefined) asked.push({ type: 'copy', target: copyTo, sinceMs, behindIndex: tx.index });
   if (verifyDays !== undefined)
     for (const one of targetsOf(schedule.settings)) asked.push({ type: 'verify', target: one, sinceMs });
@@ -25,7 +26,7 @@ export function putSchedule(tx: Transaction, { followUps: known = [], ...schedul
 }
 
 /** A new time of the schedule ends the wait after a failed copy. */
-function behind(tx: Transaction, copy: FollowUp, slotMs: number): FollowUp {
+function behind(tx: Transaction, copy: MaintenanceTask, slotMs: number): MaintenanceTask {
   const { failed, behindIndex, sinceMs } = copy;
   return {
     ...copy,
@@ -55,7 +56,7 @@ export function noteTest(tx: Transaction, vm: Vm, schedule: string, atMs: number
   putScheduled(tx, vm, { ...scheduled, test: attempted(scheduled.test ?? {}, atMs, result) });
 }
 
-function afterJob(before: FollowUp, job: BackupJob, atMs: number, result: Result): FollowUp {
+function afterJob(before: MaintenanceTask, job: BackupJob, atMs: number, result: Result): MaintenanceTask {
   const { type, target, sinceMs, behindIndex } = before;
   const next = { type, target, sinceMs, ...attempted(before, atMs, result) };
   if (behindIndex === undefined || (result.ok && behindIndex < job.index)) return next;
@@ -73,7 +74,7 @@ function counts(job: BackupJob, { ok }: Result, schedule: BackupSchedule, vm: Vm
 }
 
 /** Records the end of a job in each schedule for which it counts. */
-export function noteFollowUp(tx: Transaction, job: BackupJob, result: Result): void {
+export function noteMaintenance(tx: Transaction, job: BackupJob, result: Result): void {
   // The leader's clock has dated the job, and decides about the next. By another clock, that might always be due.
   const atMs = result.tookMs === undefined ? tx.atMs : job.createdAtMs + result.tookMs;
   for (const schedule of [...tx.state.table('backupschedule').all()]) {
