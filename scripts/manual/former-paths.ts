@@ -19,7 +19,7 @@ export const FORMER_PATHS: Readonly<Record<string, string>> = {
   'docs/decisions/console-through-a-fifo.md': 'docs/internals/decisions/console-through-a-fifo.md',
   'docs/decisions/devices.md': 'docs/internals/decisions/passthrough.md',
   'docs/decisions/diagnosis.md': 'docs/internals/decisions/diagnosis.md',
-  'docs/decisions/explain-decision.md': 'docs/internals/decisions/explain-decision.md',
+  'docs/decisions/explain-decision.md': 'docs/internals/decisions/placement.md',
   'docs/decisions/fencing.md': 'docs/internals/decisions/fencing.md',
   'docs/decisions/forecasts.md': 'docs/internals/decisions/forecasts.md',
   'docs/decisions/guarded-directories.md': 'docs/internals/decisions/guarded-directories.md',
@@ -31,7 +31,7 @@ export const FORMER_PATHS: Readonly<Record<string, string>> = {
   'docs/decisions/images.md': 'docs/internals/decisions/images.md',
   'docs/decisions/keeping-up.md': 'docs/internals/decisions/keeping-up.md',
   'docs/decisions/leader-loss.md': 'docs/internals/decisions/leader-loss.md',
-  'docs/decisions/lease-reads.md': 'docs/internals/decisions/lease-reads.md',
+  'docs/decisions/lease-reads.md': 'docs/internals/raft.md',
   'docs/decisions/leases.md': 'docs/internals/decisions/leases.md',
   'docs/decisions/least-privilege.md': 'docs/internals/decisions/least-privilege.md',
   'docs/decisions/level-directly.md': 'docs/internals/decisions/level-directly.md',
@@ -40,7 +40,7 @@ export const FORMER_PATHS: Readonly<Record<string, string>> = {
   'docs/decisions/live-migration.md': 'docs/internals/decisions/live-migration.md',
   'docs/decisions/load.md': 'docs/internals/decisions/load.md',
   'docs/decisions/lock-sessions.md': 'docs/internals/decisions/lock-sessions.md',
-  'docs/decisions/manual.md': 'docs/internals/decisions/manual.md',
+  'docs/decisions/manual.md': 'docs/internals/decisions/tooling.md',
   'docs/decisions/marks.md': 'docs/internals/decisions/marks.md',
   'docs/decisions/metrics.md': 'docs/internals/decisions/metrics.md',
   'docs/decisions/mirrors.md': 'docs/internals/decisions/mirrors.md',
@@ -165,6 +165,9 @@ export const FORMER_PATHS: Readonly<Record<string, string>> = {
   'docs/tested.md': 'docs/internals/tested.md',
   'docs/try-it.md': 'docs/start/try-it.md',
   'docs/why.md': 'docs/start/why.md',
+  'docs/internals/decisions/lease-reads.md': 'docs/internals/raft.md',
+  'docs/internals/decisions/explain-decision.md': 'docs/internals/decisions/placement.md',
+  'docs/internals/decisions/manual.md': 'docs/internals/decisions/tooling.md',
 };
 
 /** The former paths of the file that is now at `path`. */

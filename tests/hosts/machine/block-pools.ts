@@ -1,6 +1,6 @@
 /**
  * Takes a pool on LVM or ZFS through its trials, on a machine with spare disks: `block-pools.ts lvm-thin|zfs [PART...]`.
- * docs/internals/lab.md describes the parts.
+ * docs/internals/lab.md says what they need.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
