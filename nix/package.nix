@@ -43,7 +43,6 @@ stdenvNoCC.mkDerivation {
       ../CONTRIBUTING.md
       ../docs
       ../scripts/build.ts
-      ../scripts/library-internals.ts
       ../scripts/page.ts
       (lib.fileset.fileFilter (file: !(tests file)) ../scripts/manual)
       (lib.fileset.fileFilter (file: !(tests file)) ../packages)

@@ -8,7 +8,6 @@ import { copyFile, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promi
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type BuildOptions, build } from 'esbuild';
-import { checkLibraryInternals } from './library-internals.ts';
 import { buildManual } from './manual/site.ts';
 import { bundlePage } from './page.ts';
 
@@ -39,8 +38,6 @@ const CLIENT: BuildOptions = {
 function escaped(code: string): string {
   return code.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
-
-checkLibraryInternals();
 
 for (const { folder, program, threads, options } of [
   {

@@ -249,7 +249,7 @@ fi
 # Bundles of the programs. Without them, the programs run from their sources, but start more slowly and need more memory.
 if [ ! -e packages/agent/dist/n3xd.mjs ] || [ ! -e packages/cli/dist/n3xctl.mjs ] || [ ! -e packages/cli/dist/page.json ] ||
   [ -n "$(find packages/web/src scripts/page.ts -newer packages/cli/dist/page.json | head -n 1)" ] ||
-  [ -n "$(find packages/core/src packages/agent/src packages/cli/src packages/serve/src scripts/build.ts scripts/library-internals.ts "$stamp" ! -name '*.test.ts' -newer packages/agent/dist/n3xd.mjs | head -n 1)" ]; then
+  [ -n "$(find packages/core/src packages/agent/src packages/cli/src packages/serve/src scripts/build.ts "$stamp" ! -name '*.test.ts' -newer packages/agent/dist/n3xd.mjs | head -n 1)" ]; then
   say 'bundling n3xd and n3xctl'
   node scripts/build.ts || fail 'the bundles could not be built; the last words are above'
 fi

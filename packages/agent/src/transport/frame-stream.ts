@@ -3,8 +3,8 @@
 import type { Stream, StreamCloseEvent } from '@libp2p/interface';
 import { encodeFrames, FrameDecoder } from '@n3x/core/wire/frame';
 import { WireError } from '@n3x/core/wire/wire-error';
-import { receive } from './direct-reading.ts';
 import { asError } from './error-text.ts';
+import { StreamWriter } from './stream-writer.ts';
 
 /** Callbacks to the owner of a stream. */
 export interface FrameStreamHandlers {
@@ -21,6 +21,7 @@ export interface FrameStreamHandlers {
 /** Frames over one libp2p stream. */
 export class FrameStream {
   readonly #stream: Stream;
+  readonly #writer: StreamWriter;
   readonly #handlers: FrameStreamHandlers;
   readonly #decoder: FrameDecoder;
   #over = false;
@@ -30,9 +31,12 @@ export class FrameStream {
     this.#stream = stream;
     this.#handlers = handlers;
     this.#decoder = new FrameDecoder(maxBytes);
-    receive(stream, (piece) => this.#take(piece));
-    stream.addEventListener('drain', () => {
+    this.#writer = new StreamWriter(stream, 'control', () => {
       if (!this.#over) handlers.onDrain();
+    });
+    stream.addEventListener('message', ({ data }) => {
+      handlers.onData?.(data.byteLength);
+      for (const piece of data instanceof Uint8Array ? [data] : data) this.#take(piece);
     });
     stream.addEventListener('end', () => this.#ended());
     stream.addEventListener('close', (event) => this.#closed(event));
@@ -46,14 +50,14 @@ export class FrameStream {
 
   /** Bytes that the stream has accepted but not sent yet. */
   get bufferedBytes(): number {
-    return this.#stream.writeBufferLength;
+    return this.#writer.bufferedBytes;
   }
 
   /** Sends payloads as frames in one buffer. Returns false when the stream accepts no more until `onDrain`. */
   send(payloads: readonly Uint8Array[]): boolean {
     if (this.#over) return false;
     try {
-      return this.#stream.send(encodeFrames(payloads, Buffer.allocUnsafe));
+      return this.#writer.write(encodeFrames(payloads, Buffer.allocUnsafe));
     } catch (error) {
       this.#finish(asError(error));
       return false;
@@ -83,7 +87,7 @@ export class FrameStream {
     this.#over = true;
     const stream = this.#stream;
     try {
-      await stream.close({ signal: AbortSignal.timeout(timeoutMs) });
+      await this.#writer.close({ signal: AbortSignal.timeout(timeoutMs) });
     } catch (error) {
       stream.abort(asError(error));
     }
@@ -97,7 +101,6 @@ export class FrameStream {
   };
 
   #take(piece: Uint8Array): void {
-    this.#handlers.onData?.(piece.length);
     try {
       this.#decoder.push(piece, this.#pass);
     } catch (error) {

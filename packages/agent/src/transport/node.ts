@@ -4,6 +4,7 @@
  * probe, since the protocols of members refuse them.
  */
 
+import { noise } from '@chainsafe/libp2p-noise';
 import type { Connection, Libp2p, Listener, PeerId, Stream, StreamHandlerOptions } from '@libp2p/interface';
 import { tcp } from '@libp2p/tcp';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
@@ -16,10 +17,9 @@ import { asError, errorText } from './error-text.ts';
 import { Handshakes } from './handshakes.ts';
 import type { Identity } from './identity.ts';
 import { type ListenKeys, listenError } from './listen-error.ts';
+import { yamuxMuxer } from './muxer.ts';
 import { takingSockets } from './new-sockets.ts';
-import { noiseEncrypter } from './noise.ts';
 import { racingDials } from './racing-dials.ts';
-import { yamuxMuxer } from './yamux.ts';
 
 /** The function for log lines. */
 export type Log = JournalPort['log'];
@@ -57,7 +57,7 @@ function newLibp2p(
     privateKey: options.identity.privateKey,
     addresses: { listen },
     transports: [racingDials(takingSockets(paced, filter.directLinks.take), (peerId) => dialled.get(peerId) ?? [])],
-    connectionEncrypters: [noiseEncrypter],
+    connectionEncrypters: [noise()],
     streamMuxers: [yamuxMuxer],
     // Each peer link detects a dead connection itself, without opening a stream for each check.
     connectionMonitor: { enabled: false },

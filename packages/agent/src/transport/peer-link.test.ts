@@ -1,9 +1,9 @@
+import { once } from 'node:events';
 import { WIRE_VERSION } from '@n3x/core/wire/codec';
 import t, { type Test } from 'tap';
 import { PEER_PROTOCOL, PeerLink } from './peer-link.ts';
 import { loopbackMember, loopbackNode, stopAll, TEST_CLUSTER, until } from './test-loopback.ts';
 import { DEFAULT_TUNING } from './tuning.ts';
-import { YamuxStream } from './yamux-stream.ts';
 
 /** The test moves the clock by so much that real delays do not count. */
 const SLOW_MS = 3_600_000;
@@ -35,21 +35,13 @@ async function isPatientAfter(t: Test, pongsMs: readonly number[]): Promise<bool
     .connections(other.node.peerId)
     .flatMap(({ streams }) => streams)
     .find(({ protocol, direction }) => protocol === PEER_PROTOCOL && direction === 'outbound');
-  if (!(stream instanceof YamuxStream)) throw new Error('the link has no stream');
-  const { receiver } = stream;
-  let answered = (): void => undefined;
-  stream.receiver = (bytes) => {
-    receiver?.(bytes);
-    answered();
-  };
+  if (stream === undefined) throw new Error('the link has no stream');
   for (const ms of pongsMs) {
     const askedMs = performance.now() - ms;
     const clock = t.capture(performance, 'now', () => askedMs);
     link.doubt(askedMs);
     clock.restore();
-    await new Promise<void>((resolve) => {
-      answered = resolve;
-    });
+    await once(stream, 'message');
   }
   link.doubt(0);
   link.check(SLOW_MS, 0, false);

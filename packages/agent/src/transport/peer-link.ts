@@ -94,7 +94,6 @@ export class PeerLink {
     return this.#connected;
   }
 
-  /** The stream asks for more before its own buffer is empty, and does not limit that buffer. */
   get #waitingBytes(): number {
     return this.#queuedBytes + (this.#frames?.bufferedBytes ?? 0);
   }

@@ -2,6 +2,7 @@
 import { Duplex } from 'node:stream';
 import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface';
 import { asError } from './error-text.ts';
+import { StreamWriter } from './stream-writer.ts';
 
 /**
  * Takes over a stream. Nobody else may read from it or write to it afterwards. A broken connection looks like its end, so a
@@ -9,6 +10,7 @@ import { asError } from './error-text.ts';
  */
 export class StreamDuplex extends Duplex {
   readonly #stream: Stream;
+  readonly #writer: StreamWriter;
   #waiting: (() => void) | undefined;
   #ended = false;
   /** Whether the stream is resuming. It delivers its buffered data then, and must not be paused meanwhile. */
@@ -19,11 +21,7 @@ export class StreamDuplex extends Duplex {
     super({ allowHalfOpen: true });
     this.#stream = stream;
     stream.addEventListener('message', (event) => this.#take(event));
-    // On drain, the stream starts to send its buffered data, and is idle afterwards. Only write more then, since its
-    // buffer is unbounded, and only in the next turn, since data written while it sends would get stuck.
-    for (const event of ['drain', 'idle'] as const) {
-      stream.addEventListener(event, () => queueMicrotask(() => this.#drainedIfEmpty()));
-    }
+    this.#writer = new StreamWriter(stream, 'bulk', () => this.#drained());
     stream.addEventListener('end', () => this.#end());
     stream.addEventListener('close', (event) => this.#closed(event));
     // A peer can reset a stream at any time, also before its owner listens. That must not end the daemon.
@@ -44,7 +42,7 @@ export class StreamDuplex extends Duplex {
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {
     try {
-      if (this.#stream.send(chunk)) done();
+      if (this.#writer.write(chunk)) done();
       else this.#waiting = done;
     } catch (error) {
       done(asError(error));
@@ -52,7 +50,7 @@ export class StreamDuplex extends Duplex {
   }
 
   override _final(done: (error?: Error | null) => void): void {
-    this.#stream.close().then(
+    this.#writer.close().then(
       () => done(),
       (error: unknown) => done(asError(error)),
     );
@@ -76,10 +74,6 @@ export class StreamDuplex extends Duplex {
 
   #pause(): void {
     if (this.#stream.readStatus === 'readable') this.#stream.pause();
-  }
-
-  #drainedIfEmpty(): void {
-    if (this.#stream.writeBufferLength === 0) this.#drained();
   }
 
   #drained(): void {

@@ -40,7 +40,6 @@ export function encodeFrames(
  */
 export class FrameDecoder {
   readonly #maxBytes: number;
-  readonly #lengthBytes: number;
   #header = 0;
   #headerBytes = 0;
   /** Length of the current payload; zero while its header is incomplete. */
@@ -49,10 +48,9 @@ export class FrameDecoder {
   #collected = 0;
   #failure: WireError | undefined;
 
-  /** `maxBytes` is the longest accepted payload. `lengthBytes` is the size of a frame's length, at most 4. */
-  constructor(maxBytes: number = MAX_FRAME_BYTES, lengthBytes: number = FRAME_HEADER_BYTES) {
+  /** `maxBytes` is the longest accepted payload. */
+  constructor(maxBytes: number = MAX_FRAME_BYTES) {
     this.#maxBytes = maxBytes;
-    this.#lengthBytes = lengthBytes;
   }
 
   /**
@@ -67,7 +65,7 @@ export class FrameDecoder {
       if (this.#wanted === 0) {
         this.#header = ((this.#header << 8) | (piece[at] ?? 0)) >>> 0;
         at++;
-        if (++this.#headerBytes < this.#lengthBytes) continue;
+        if (++this.#headerBytes < FRAME_HEADER_BYTES) continue;
         this.#begin(this.#header);
         continue;
       }
@@ -92,7 +90,7 @@ export class FrameDecoder {
     if (this.#headerBytes === 0 && this.#wanted === 0) return;
     const message =
       this.#wanted === 0
-        ? `the stream ended after ${this.#headerBytes} of ${this.#lengthBytes} bytes of a frame's length`
+        ? `the stream ended after ${this.#headerBytes} of ${FRAME_HEADER_BYTES} bytes of a frame's length`
         : `the stream ended after ${this.#collected} of ${this.#wanted} bytes of a frame`;
     throw this.#fail(new WireError('truncatedFrame', message));
   }

@@ -1,37 +1,9 @@
 import { once } from 'node:events';
-import { connect, createServer, Socket } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { multiaddr } from '@multiformats/multiaddr';
-import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import t, { type Test } from 'tap';
-import { receive } from './direct-reading.ts';
-import { introduce, loopbackMember, loopbackNode, stopAll, until } from './test-loopback.ts';
+import { loopbackNode, stopAll, until } from './test-loopback.ts';
 import { testPort } from './test-port.ts';
-
-function message(context: string): PeerMessage {
-  return { type: 'raft', message: { type: 'MsgReadIndex', from: 1, to: 2, term: 1, context } };
-}
-
-t.test('a message is one write, and reaches its receiver without an event', async (t) => {
-  const one = await loopbackMember(1);
-  const two = await loopbackMember(2);
-  t.teardown(() => stopAll(one, two));
-  introduce(one, two);
-  await until('both are connected', () => one.connected.get(2) === true && two.connected.get(1) === true);
-
-  const writes = t.capture(Socket.prototype, 'write', Socket.prototype.write);
-  const emitted = t.capture(Socket.prototype, 'emit', Socket.prototype.emit);
-  const dispatched = t.capture(EventTarget.prototype, 'dispatchEvent', EventTarget.prototype.dispatchEvent);
-  const count = 50;
-  for (let i = 0; i < count; i++) {
-    one.transport.send(2, message(String(i)));
-    await until('it arrives', () => two.received.length > i);
-  }
-  // What the test itself prints may be written to a socket too.
-  const sizes = writes().flatMap(({ args: [data] }) => (data instanceof Uint8Array ? [data.length] : []));
-  t.ok(sizes.length >= count && sizes.every((size) => size > 2), `no length by itself: ${sizes.join(' ')}`);
-  const events = [...emitted().map(({ args }) => String(args[0])), ...dispatched().map(({ args }) => args[0].type)];
-  t.notOk(events.includes('data') || events.includes('message'));
-});
 
 /** A stream between two nodes. `relay.change` gets each piece that the dialling one sends, and returns what arrives. */
 async function relayed(t: Test, change = (piece: Buffer): Buffer[] => [piece]) {
@@ -39,7 +11,11 @@ async function relayed(t: Test, change = (piece: Buffer): Buffer[] => [piece]) {
   const far = await loopbackNode();
   far.node.setMembers(new Set([near.node.peerId]));
   const arrived: number[] = [];
-  await far.node.serve('/test', (stream) => receive(stream, (bytes) => arrived.push(...bytes)), {});
+  await far.node.serve(
+    '/test',
+    (stream) => stream.addEventListener('message', ({ data }) => arrived.push(...data.subarray())),
+    {},
+  );
   const [, farPort] = multiaddr(far.node.addresses()[0]).getComponents();
   const relay = { change };
   const server = createServer(async (from) => {
@@ -78,7 +54,6 @@ t.test('the handshake and messages may arrive byte by byte', async (t) => {
 const FORGERIES: Record<string, (piece: Buffer) => Buffer[]> = {
   'a changed message': (piece) => [Buffer.from(piece.map((byte, at) => (at === 14 ? byte ^ 1 : byte)))],
   'a message without a tag': (piece) => [Buffer.concat([Buffer.of(0, 1, 7), piece])],
-  'an empty message': (piece) => [Buffer.concat([Buffer.of(0, 0), piece])],
   'a repeated message': (piece) => [Buffer.concat([piece, piece])],
 };
 
