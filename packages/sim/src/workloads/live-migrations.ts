@@ -123,8 +123,12 @@ export class LiveParts implements Parts {
     // Whoever has taken a snapshot lets the guest go on, and does not ask who has paused it.
     snapshot: ({ id, loop }, event) => {
       const host = this.#world().hostById(id);
-      const vm = host?.driver.vms.get(loop?.state.table('snapshot').get(event.id)?.vm ?? '');
-      if (event.type === 'taken' && host && vm) this.#transfers.cont(host, vm);
+      const name = loop?.state.table('snapshot').get(event.id)?.vm;
+      if (event.type !== 'taken' || host === undefined || name === undefined) return;
+      const vm = host.driver.vms.get(name);
+      // The process may be the sender of a deleted VM of that name. The driver leaves it alone (`RunningGuests`).
+      const isDeleted = vm?.uid !== loop?.state.vm(name)?.uid;
+      if (vm !== undefined && !(isDeleted && isUnderWay(vm.transfer))) this.#transfers.cont(host, vm);
     },
   };
 
