@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { N3xError } from '@n3x/core/base/errors';
 import { firstReaders, isAnnounced } from '@n3x/core/host/secrets/reconcile';
-import { lockedText } from '@n3x/core/host/vm/secret-hold';
+import { lockedText } from '@n3x/core/host/vm/secret-blocker';
 import { inForce } from '@n3x/core/machine/in-force';
 import { SECRETS_PER_COMMAND } from '@n3x/core/machine/secret/commands';
 import { isLocked, type Reader } from '@n3x/core/machine/secret/readers';

@@ -11,7 +11,7 @@ import {
 } from '@n3x/core/machine/collection/members';
 import { lagsOf } from '@n3x/core/machine/follow/behind';
 import { type Awaited, nextOf, rolloutOf } from '@n3x/core/machine/follow/next';
-import { followHold } from '@n3x/core/machine/rollout/followed';
+import { followBlocker } from '@n3x/core/machine/rollout/followed';
 import { hostsOf } from '@n3x/core/machine/rollout/guard';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { followProblems, lagText } from '@n3x/core/machine/warning/follows';
@@ -35,13 +35,13 @@ function waitOf(state: ClusterState, follow: Follow, nowMs: number): { on: Await
   if (next.type !== 'wait') return undefined;
   const rollout = next.on === 'hosts' ? rolloutOf(state, follow.change) : undefined;
   const ready = rollout ? hostsOf(state, rollout).filter(({ step }) => step === 'ready') : [];
-  const hold = rollout && ready.map((one) => followHold(state, rollout, one)).find(Boolean);
-  if (hold === undefined && next.on !== 'window') return next;
+  const blocker = rollout && ready.map((one) => followBlocker(state, rollout, one)).find(Boolean);
+  if (blocker === undefined && next.on !== 'window') return next;
   // The log learns a moment later that the window is open.
   const { window } = follow.settings;
   return window && isWithin(nextOpening(window, nowMs), nowMs)
     ? undefined
-    : { on: 'window', message: hold ?? next.message };
+    : { on: 'window', message: blocker ?? next.message };
 }
 
 function standing(state: ClusterState, follow: Follow, nowMs: number): Pick<FollowView, 'state' | 'message'> {

@@ -1,6 +1,6 @@
 /** Images as users see them: without the credentials of their URLs. */
 import type { ImageView } from '@n3x/core/api/image-routes';
-import { copyText } from '@n3x/core/host/images/start-hold';
+import { copyText } from '@n3x/core/host/images/start-blocker';
 import { originOn } from '@n3x/core/machine/image/from-vm';
 import { sourceText, troubleOf, usersOf } from '@n3x/core/machine/image/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';

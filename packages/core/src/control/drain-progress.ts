@@ -3,7 +3,7 @@ import { copiedText } from '../machine/move/copy.ts';
 import { goesAnyway } from '../machine/move/moving.ts';
 import { isParked, vmsToDrain } from '../machine/move/parked.ts';
 import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
-import { setHold, sparesSets } from '../machine/set/spare.ts';
+import { spareBlocker, sparesSets } from '../machine/set/spare.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { graceSecondsOf } from '../machine/vm/grace.ts';
 import type { Drain } from '../model/host/drain.ts';
@@ -95,10 +95,11 @@ function examine(state: ClusterState, host: Host, vm: Vm, wallMs: number): Drain
   if (peer !== undefined)
     return { name, state: 'waiting', to: null, text: `waits until its mirrors on ${peer} are in sync` };
   if (goal.type === 'stuck') return { name, state: 'stuck', to: null, text: goal.message };
-  const hold = sparesSets(mode) ? setHold(state, goal.type === 'together' ? goal.vms : [vm]) : undefined;
-  if (hold?.isStuck === false) return { name, state: 'waiting', to: null, text: `waits, because ${hold.message}` };
-  if (hold !== undefined) {
-    const text = `waits, because ${hold.message}: fix the set, raise its --max-unavailable, or evacuate the host`;
+  const blocker = sparesSets(mode) ? spareBlocker(state, goal.type === 'together' ? goal.vms : [vm]) : undefined;
+  if (blocker?.isStuck === false)
+    return { name, state: 'waiting', to: null, text: `waits, because ${blocker.message}` };
+  if (blocker !== undefined) {
+    const text = `waits, because ${blocker.message}: fix the set, raise its --max-unavailable, or evacuate the host`;
     return { name, state: 'stuck', to: null, text };
   }
   if (goal.type === 'together') {

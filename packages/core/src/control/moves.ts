@@ -13,7 +13,7 @@ import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { describeMisfit } from '../machine/placement/fit-text.ts';
 import { misfitsOfReturn } from '../machine/placement/return.ts';
-import { setHold, sparesSets } from '../machine/set/spare.ts';
+import { spareBlocker, sparesSets } from '../machine/set/spare.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { type Drain, isDraining } from '../model/host/drain.ts';
 import type { Host } from '../model/host/host.ts';
@@ -248,11 +248,11 @@ function takeFromSets(
   vms: readonly Vm[],
 ): boolean {
   const isDue = ({ name, moving }: Vm) => moving !== undefined || planned.has(name);
-  const hold = sparesSets(drain.mode) ? setHold(state, vms, isDue) : undefined;
-  if (hold === undefined) for (const { name } of vms) planned.add(name);
-  else if (hold.isStuck) stuck.push(`${vm.name} waits, because ${hold.message}`);
-  else awaited.add(hold.set);
-  return hold === undefined;
+  const blocker = sparesSets(drain.mode) ? spareBlocker(state, vms, isDue) : undefined;
+  if (blocker === undefined) for (const { name } of vms) planned.add(name);
+  else if (blocker.isStuck) stuck.push(`${vm.name} waits, because ${blocker.message}`);
+  else awaited.add(blocker.set);
+  return blocker === undefined;
 }
 
 /** The command that moves several VMs together. */
@@ -313,7 +313,7 @@ function note(
   if (progress.isProgressing) return decide(undefined, line(...failed, waits));
   // The VMs that wait for a set may not have been examined in this turn.
   if (!progress.isWhole && drain.outcome === undefined && drain.message !== undefined) {
-    if ([...state.vmsOnHost(host.id)].some((vm) => setHold(state, [vm])?.isStuck === false)) return undefined;
+    if ([...state.vmsOnHost(host.id)].some((vm) => spareBlocker(state, [vm])?.isStuck === false)) return undefined;
   }
   // Only some VMs were examined, so the earlier note about all of them stays valid.
   if (!progress.isWhole && drain.outcome === 'stuck' && drain.left === left) return undefined;

@@ -10,8 +10,8 @@ import { misfits } from '../machine/placement/fit.ts';
 import { OVERDUE_MAX, type RolloutControl } from '../machine/rollout/commands.ts';
 import { followOf } from '../machine/rollout/followed.ts';
 import { isRebooting } from '../machine/rollout/guard.ts';
-import { awaitedVms, listedVms, rebootHold, vmsAre } from '../machine/rollout/vms.ts';
-import { isServing, setHold } from '../machine/set/spare.ts';
+import { awaitedVms, listedVms, rebootBlocker, vmsAre } from '../machine/rollout/vms.ts';
+import { isServing, spareBlocker } from '../machine/set/spare.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { DRAIN_PARALLEL } from '../model/host/drain.ts';
 import type { Host } from '../model/host/host.ts';
@@ -90,13 +90,13 @@ export function overdueReboot(
   timers: Timers,
 ): RolloutControl | undefined {
   const host = state.host(one.hostId);
-  const hold = host === undefined || one.mayStop === true ? undefined : rebootHold(state, one, host);
+  const blocker = host === undefined || one.mayStop === true ? undefined : rebootBlocker(state, one, host);
   const key = `${rollout.name}/${one.hostId}/held`;
   // A member that crashes again and again is on its way most of the time.
-  if (hold === undefined || !(hold.isStuck || timers.runs(key))) return undefined;
-  const member = [...state.vmsOnHost(one.hostId)].find(({ memberOf }) => memberOf?.set === hold.set);
+  if (blocker === undefined || !(blocker.isStuck || timers.runs(key))) return undefined;
+  const member = [...state.vmsOnHost(one.hostId)].find(({ memberOf }) => memberOf?.set === blocker.set);
   if (timers.elapsedMs(key) <= (member?.spec.readyTimeoutSeconds ?? 0) * 1000) return undefined;
-  const message = `${one.host} cannot reboot, because ${hold.message}${advice(state, rollout, 'reboots it anyway')}`;
+  const message = `${one.host} cannot reboot, because ${blocker.message}${advice(state, rollout, 'reboots it anyway')}`;
   return { type: 'overdue', vms: [], hostId: one.hostId, message: message.slice(0, 1024) };
 }
 
@@ -138,9 +138,9 @@ export function nextReturn(
     if (!isDisposable(vm) && !isLive(vm)) continue;
     if (misfits(vm, host, loadsWithout(state, vm)).length > 0) continue;
     if (failingHosts(state, vm, 'rebalance').has(host.id)) continue;
-    const hold = setHold(state, [vm]);
-    if (hold === undefined) return { type: 'send', hostId: host.id, name, uid, epoch: assignment.epoch };
-    waits ||= !hold.isStuck;
+    const blocker = spareBlocker(state, [vm]);
+    if (blocker === undefined) return { type: 'send', hostId: host.id, name, uid, epoch: assignment.epoch };
+    waits ||= !blocker.isStuck;
   }
   return waits ? 'wait' : rest;
 }

@@ -9,7 +9,7 @@ import { inTurn } from '../base/in-turn.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { RolloutControl } from '../machine/rollout/commands.ts';
 import { busyServer, isServer, presentServers, serverPauseMs } from '../machine/rollout/fleet.ts';
-import { followHold, followOf } from '../machine/rollout/followed.ts';
+import { followBlocker, followOf } from '../machine/rollout/followed.ts';
 import { hostsOf, listed, newFailuresOf, whyOnlyVoter } from '../machine/rollout/guard.ts';
 import { nextTurn, whyNotSwitch } from '../machine/rollout/turns.ts';
 import { isSettling } from '../machine/rollout/vms.ts';
@@ -140,7 +140,7 @@ function nextForHeld(
   const held = emptied.length > 0 ? emptied.map(({ one }) => one) : ready;
   for (const one of held) {
     const host = state.host(one.hostId);
-    if (host?.reachable !== true || followHold(state, rollout, one) !== undefined) continue;
+    if (host?.reachable !== true || followBlocker(state, rollout, one) !== undefined) continue;
     if (one.yields !== true && whyOnlyVoter(state, host) !== undefined) return { type: 'yield', hostId: host.id };
     const rebootsNext = one.step === 'draining' || rollout.spec.drainSeconds === 0;
     const step = rebootsNext ? overdueReboot(state, rollout, one, timers) : undefined;

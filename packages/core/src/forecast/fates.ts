@@ -2,7 +2,7 @@
 
 import type { VmFate } from '../api/forecast-routes.ts';
 import { findProject } from '../machine/project/find.ts';
-import { setHold } from '../machine/set/spare.ts';
+import { spareBlocker } from '../machine/set/spare.ts';
 import { chooseFailover } from '../machine/snapshot/failover.ts';
 import { newestReplica } from '../machine/snapshot/replicas.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -95,10 +95,10 @@ function stuckOn(state: ClusterState, vm: Vm, host: Host): Why {
   const goal = relocate(state, vm, 'drain');
   const remedy = `move it yourself: n3xctl vm migrate ${vm.name}`;
   if (goal.type !== 'stuck') {
-    const hold = setHold(state, goal.type === 'together' ? goal.vms : [vm]);
+    const blocker = spareBlocker(state, goal.type === 'together' ? goal.vms : [vm]);
     return {
       reason: 'Stays',
-      message: hold === undefined ? 'cannot move now' : `waits, because ${hold.message}`,
+      message: blocker === undefined ? 'cannot move now' : `waits, because ${blocker.message}`,
       remedy,
     };
   }

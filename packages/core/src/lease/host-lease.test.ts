@@ -3,7 +3,7 @@ import type { LeaseGrantMessage } from '../wire/peer-message.ts';
 import { HostLease } from './host-lease.ts';
 
 function grant(sequence: number, changes: Partial<LeaseGrantMessage> = {}): LeaseGrantMessage {
-  return { type: 'leaseGrant', bootId: 'b1', sequence, index: 10, holdMs: 5_000, renewMs: 1_500, ...changes };
+  return { type: 'leaseGrant', bootId: 'b1', sequence, index: 10, durationMs: 5_000, renewMs: 1_500, ...changes };
 }
 
 t.test('a lease lasts from the sending of the renewal, not from its answer', (t) => {
@@ -49,7 +49,7 @@ t.test('an answer to an earlier run of the daemon, to an older request or twice 
   lease.granted(grant(1));
   t.equal(lease.wantsArmed(10, 2_600), 7_500);
   lease.armed(7_500, null);
-  lease.granted(grant(2, { holdMs: 50_000 }));
+  lease.granted(grant(2, { durationMs: 50_000 }));
   t.equal(lease.wantsArmed(10, 2_700), undefined);
   t.end();
 });

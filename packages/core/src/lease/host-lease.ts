@@ -51,7 +51,7 @@ export class HostLease {
   #formerMs: number;
   /** Since when this run has renewed its own lease in time; null while it has not. */
   #steadySinceMs: number | null = null;
-  #holdMs = 0;
+  #durationMs = 0;
   /** When each request was sent. */
   readonly #sentAt = new Map<number, number>();
   #sequence = 0;
@@ -106,8 +106,8 @@ export class HostLease {
   /** The next request, if it is due. It must be sent immediately. With `isPaced`, only {@link hurry} makes it due. */
   renew(nowMs: number, isPaced = false): LeaseRenewMessage | undefined {
     // A grant need not be armed: a host without fenced VMs does not use the watchdog, and need not hurry.
-    const heldMs = Math.max(this.#armedMs, this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY);
-    const everyMs = nowMs < heldMs ? this.#renewMs : Math.min(this.#renewMs, RETRY_MS);
+    const endMs = Math.max(this.#armedMs, this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY);
+    const everyMs = nowMs < endMs ? this.#renewMs : Math.min(this.#renewMs, RETRY_MS);
     if (this.#lastSentMs !== null && (isPaced || nowMs - this.#lastSentMs < everyMs)) return undefined;
     this.#lastSentMs = nowMs;
     const sequence = ++this.#sequence;
@@ -133,13 +133,13 @@ export class HostLease {
   }
 
   /** Handles the leader's answer. */
-  granted({ bootId, sequence, index, holdMs, renewMs }: LeaseGrantMessage): void {
+  granted({ bootId, sequence, index, durationMs, renewMs }: LeaseGrantMessage): void {
     const sentAtMs = this.#sentAt.get(sequence);
     if (bootId !== this.#bootId || sentAtMs === undefined) return;
     for (const earlier of this.#sentAt.keys()) if (earlier <= sequence) this.#sentAt.delete(earlier);
     this.#renewMs = renewMs;
-    this.#holdMs = holdMs;
-    this.#take({ index, deadlineMs: sentAtMs + holdMs });
+    this.#durationMs = durationMs;
+    this.#take({ index, deadlineMs: sentAtMs + durationMs });
   }
 
   #take(granted: Granted): void {
@@ -217,7 +217,7 @@ export class HostLease {
     const leftMs = (this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY) - nowMs;
     if (leftMs < this.#renewMs) this.#steadySinceMs = null;
     else this.#steadySinceMs ??= nowMs;
-    return this.#steadySinceMs !== null && nowMs - this.#steadySinceMs >= this.#holdMs;
+    return this.#steadySinceMs !== null && nowMs - this.#steadySinceMs >= this.#durationMs;
   }
 
   /** Handles the answer of the watchdog. */

@@ -9,7 +9,7 @@ class Host {
   readonly questions: ((isProven: boolean) => void)[] = [];
   readonly #address = new LeaderAddress({
     prove: (done) => void this.questions.push(done),
-    hold: (one, untilMs) => void this.holds.push([one, untilMs]),
+    assignAddress: (one, untilMs) => void this.holds.push([one, untilMs]),
   });
 
   at(nowMs: number, isLeader = true, address: string | undefined = ADDRESS): this {

@@ -5,19 +5,19 @@
 import { leaderLimitMs } from '../model/lock/lock-timing.ts';
 
 /** In ms: how long a proof counts, from when it was asked for, and the time between two proofs. */
-const HOLD_MS = 6_000;
+const LEASE_MS = 6_000;
 const RENEW_MS = 2_000;
 /** The kernel removes an address up to half a second late. */
 const LATE_MS = 1_000;
 /** A new leader waits this long, in ms. */
-export const WAIT_MS = Math.ceil(leaderLimitMs(HOLD_MS) + LATE_MS);
+export const WAIT_MS = Math.ceil(leaderLimitMs(LEASE_MS) + LATE_MS);
 
 /** What the address needs from its host. */
 export interface AddressParts {
   /** Asks a majority whether this host still leads. Tells once, or never. */
   readonly prove: (done: (isProven: boolean) => void) => void;
   /** Gives the host the address until this time. At 0 it loses the address. */
-  readonly hold: (address: string, untilMs: number) => void;
+  readonly assignAddress: (address: string, untilMs: number) => void;
 }
 
 /** This host's part in the address of the cluster. */
@@ -39,7 +39,7 @@ export class LeaderAddress {
     if (!isLeader) this.#officeMs = undefined;
     else this.#officeMs ??= nowMs;
     if (this.#held !== undefined && (!isLeader || this.#held !== address)) {
-      this.#parts.hold(this.#held, 0);
+      this.#parts.assignAddress(this.#held, 0);
       this.#held = undefined;
     }
     if (address === undefined || this.#officeMs === undefined) return;
@@ -54,7 +54,7 @@ export class LeaderAddress {
       // It may have lost its office meanwhile, and got it again.
       if (!isProven || this.#officeMs !== officeMs) return;
       this.#held = address;
-      this.#parts.hold(address, askedMs + HOLD_MS);
+      this.#parts.assignAddress(address, askedMs + LEASE_MS);
     });
   }
 }

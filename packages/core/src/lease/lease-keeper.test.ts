@@ -39,7 +39,7 @@ function renew(keeper: LeaseKeeper, cluster: SampleCluster, nowMs: number, seque
 
 t.test('a VM goes elsewhere a whole lease after the last renewal that was granted', (t) => {
   const { cluster, keeper } = lab();
-  t.match(renew(keeper, cluster, 1_000), [{ to: 2, message: { sequence: 1_000, holdMs: 5_190, renewMs: 1_500 } }]);
+  t.match(renew(keeper, cluster, 1_000), [{ to: 2, message: { sequence: 1_000, durationMs: 5_190, renewMs: 1_500 } }]);
   keeper.clock(7_309);
   t.same(keeper.plan(cluster.state, 1), []);
   keeper.clock(7_310);

@@ -158,9 +158,9 @@ export class LeaseKeeper {
       this.#ended.delete(to);
       const { bootId, sequence } = message;
       const index = this.#neededIndex(to, isRelayed ? bootId : undefined, lastIndex);
-      const holdMs = holderLimitMs(timing);
+      const durationMs = holderLimitMs(timing);
       const renewMs = renewEveryMs(timing);
-      grants.push({ to, message: { type: 'leaseGrant', bootId, sequence, index, holdMs, renewMs } });
+      grants.push({ to, message: { type: 'leaseGrant', bootId, sequence, index, durationMs, renewMs } });
     }
     return grants;
   }

@@ -269,7 +269,7 @@ export class Leases {
       ...request,
       type: 'leaseGrant',
       index: 0,
-      holdMs: holderLimitMs(timing),
+      durationMs: holderLimitMs(timing),
       renewMs: renewEveryMs(timing),
     });
   }

@@ -11,7 +11,7 @@ function lab() {
   const lease = new HostLease('b1');
   const hold = (sequence: number, nowMs: number): void => {
     lease.renew(nowMs);
-    lease.granted({ type: 'leaseGrant', bootId: 'b1', sequence, index: 1, holdMs: 5_000, renewMs: 1_500 });
+    lease.granted({ type: 'leaseGrant', bootId: 'b1', sequence, index: 1, durationMs: 5_000, renewMs: 1_500 });
     lease.wantsArmed(99, nowMs);
     lease.armed(nowMs + 5_000, null);
   };
@@ -89,7 +89,7 @@ t.test('the run that comes says that it is over once its own lease is armed, or 
   const over = { type: 'hostRestartOver', hostId: 1, index, cause: 'back' };
   t.same(proposed, [over]);
   lease.renew(1_000);
-  lease.granted({ type: 'leaseGrant', bootId: 'b1', sequence: 1, index: 1, holdMs: 5_000, renewMs: 1_500 });
+  lease.granted({ type: 'leaseGrant', bootId: 'b1', sequence: 1, index: 1, durationMs: 5_000, renewMs: 1_500 });
   lease.wantsArmed(index, 1_100);
   lease.armed(6_000, null);
   restart.run({ ...look, isNeeded: true, nowMs: 1_200 });
@@ -104,7 +104,7 @@ t.test('it is not over while the watchdog is armed for what an earlier run was p
   const restart = new RestartLease(1, 'b1');
   const lease = new HostLease('b1', 50_000);
   lease.renew(1_000);
-  lease.granted({ type: 'leaseGrant', bootId: 'b1', sequence: 1, index: 1, holdMs: 5_000, renewMs: 1_500 });
+  lease.granted({ type: 'leaseGrant', bootId: 'b1', sequence: 1, index: 1, durationMs: 5_000, renewMs: 1_500 });
   t.equal(lease.wantsArmed(index, 1_100, true), 50_000);
   const propose = (_key: string, one: Command): void => void proposed.push(one);
   const look = { state: cluster.state, voters: [], work: undefined, lease, current: true, propose };

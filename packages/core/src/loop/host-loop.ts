@@ -75,7 +75,7 @@ export class HostLoop {
   readonly #leases: Leases;
   readonly #address = new LeaderAddress({
     prove: (done) => this.#askMajority(done),
-    hold: (address, untilMs) => this.#ports.networks.hold(address, untilMs),
+    assignAddress: (address, untilMs) => this.#ports.networks.assignAddress(address, untilMs),
   });
   readonly #introductions: Introductions;
   readonly #screening: Screening;

@@ -143,7 +143,7 @@ t.test('an agent cannot act as leader or candidate', async (t) => {
   }
   const snapshot = { index: 99, term: 9, confState: world.leader.loop.status.confState };
   for (const message of [
-    { type: 'leaseGrant', bootId: 'boot', sequence: 1, index: 1, holdMs: 1e9, renewMs: 1e9 },
+    { type: 'leaseGrant', bootId: 'boot', sequence: 1, index: 1, durationMs: 1e9, renewMs: 1e9 },
     { type: 'snapshotChunk', term: 9, snapshot, offset: 0, last: true, records: [], checksum: 0 },
   ] as const) {
     world.run(10_000);

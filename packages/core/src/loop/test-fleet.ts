@@ -4,7 +4,7 @@ import { MembershipLab, NOW } from '../control/test-lab.ts';
 import { Backoff } from '../host/vm/backoff.ts';
 import { ModelDriver } from '../host/vm/model-driver.test-data.ts';
 import { reconcile } from '../host/vm/reconcile.ts';
-import type { VolumeView } from '../host/volumes/start-hold.ts';
+import type { VolumeView } from '../host/volumes/start-blocker.ts';
 import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import { checkInvariants, checkStep } from '../machine/invariants.ts';

@@ -87,7 +87,7 @@ export class TestHost {
           arm: (deadlineMs) => void this.arms.push(deadlineMs),
           enforce: () => undefined,
         },
-        networks: { keep: () => undefined, hold: () => undefined },
+        networks: { keep: () => undefined, assignAddress: () => undefined },
         system: { perform: () => undefined, cancel: () => undefined },
         volumes: { perform: () => undefined },
         client: {

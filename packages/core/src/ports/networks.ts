@@ -181,5 +181,5 @@ export interface NetworkPort {
    * Gives the host the address of the cluster until this time, by the clock of leases. It ends then, also without n3xd. At 0 it
    * ends immediately.
    */
-  hold(address: string, untilMs: number): void;
+  assignAddress(address: string, untilMs: number): void;
 }

@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { crc32 } from '../base/crc32.ts';
-import { cpuHold, reportedBootState } from '../host/vm/guest-cpu.ts';
+import { cpuBlocker, reportedBootState } from '../host/vm/guest-cpu.ts';
 import { bootStateOn } from '../machine/move/boot-state.ts';
 import { liveObstacle } from '../machine/move/obstacles.ts';
 import { LiveCluster } from '../machine/move/test-live.ts';
@@ -113,7 +113,7 @@ t.test('a chosen CPU restarts the guest, and limits its hosts', async (t) => {
   t.equal(choose('x86-64-v2-AES,+vmx,-sse4_2,-cet-ss,level=30'), '');
   t.equal(value(), 'qemu64-v1,+aes,+popcnt,+sse4.1,+ssse3,+vmx,+vmx-ept,-sse4.2,level=30');
   t.same([lab.db.restarts, lab.db.revision?.state], [1, 'pending']);
-  t.match(cpuHold({ state: lab.state, hostId: 2 }, lab.db), { reason: 'CpuMissing' });
+  t.match(cpuBlocker({ state: lab.state, hostId: 2 }, lab.db), { reason: 'CpuMissing' });
   t.match(lab.migrate({ way: 'cold' }), { ok: false, error: { message: 'lacks the CPU flags' } });
   t.equal(choose('Nehalem,hv_synic'), '');
   t.equal(value(), 'Nehalem-v1,hv-vpindex,hv-synic');
@@ -150,9 +150,9 @@ t.test('Windows gets more enlightenments from revision 2 on', async (t) => {
 
 t.test('no guest is emulated in silence', async (t) => {
   const { lab } = scene(intel('avx2'));
-  const hold = (holdsStarts: boolean) =>
-    cpuHold({ state: lab.state, hostId: 1, facts: sampleFacts({ doubt: { message: 'KVM', holdsStarts } }) }, lab.db);
-  t.same([hold(true)?.reason, hold(false)], ['WaitsForProbe', undefined]);
+  const blocker = (holdsStarts: boolean) =>
+    cpuBlocker({ state: lab.state, hostId: 1, facts: sampleFacts({ doubt: { message: 'KVM', holdsStarts } }) }, lab.db);
+  t.same([blocker(true)?.reason, blocker(false)], ['WaitsForProbe', undefined]);
   const isWarned = () => vmWarnings(lab.state, lab.db, 0).some(({ code }) => code === 'VmEmulated');
   t.notOk(isWarned());
   lab.status({ emulated: true });

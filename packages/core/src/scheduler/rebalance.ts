@@ -7,7 +7,7 @@ import { staysPut } from '../machine/move/moving.ts';
 import { failingHosts } from '../machine/move/starts.ts';
 import { misfits, needsOf } from '../machine/placement/fit.ts';
 import { findProject } from '../machine/project/find.ts';
-import { setHold } from '../machine/set/spare.ts';
+import { spareBlocker } from '../machine/set/spare.ts';
 import { type Loads, Occupancy, withoutVm } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { strategyOf } from '../model/cluster/cluster.ts';
@@ -172,7 +172,7 @@ export function planRebalance(state: ClusterState, max: number): RebalancePlan {
       pairs += hosts.length;
       considered += 1;
       const best = bestMove(state, vm, from, hosts, held, later);
-      if (best === undefined || setHold(state, [vm], isDue) !== undefined) continue;
+      if (best === undefined || spareBlocker(state, [vm], isDue) !== undefined) continue;
       held.reserve(vm, best.to.id);
       later.move(vm, from, best.to);
       const { name, uid, assignment } = vm;

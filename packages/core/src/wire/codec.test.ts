@@ -101,7 +101,7 @@ const grant = fc.record(
     bootId: fc.string(),
     sequence: count,
     index: count,
-    holdMs: count,
+    durationMs: count,
     renewMs: count,
   },
   plain,

@@ -60,7 +60,7 @@ function fieldsOf(message: PeerMessage): readonly Field[] {
     case 'leaseGrant':
       return [
         MESSAGE_CODES.leaseGrant,
-        ...[message.bootId, message.sequence, message.index, message.holdMs, message.renewMs],
+        ...[message.bootId, message.sequence, message.index, message.durationMs, message.renewMs],
       ];
     case 'slowLeader':
       return [MESSAGE_CODES.slowLeader, message.term, message.round, message.isAnswer];

@@ -88,7 +88,7 @@ export interface LeaseRenewMessage {
 }
 
 /**
- * Grants a lease: everything fenced on the host may run for `holdMs`, counted on the host's boot clock from when it
+ * Grants a lease: everything fenced on the host may run for `durationMs`, counted on the host's boot clock from when it
  * sent the request `sequence`. The lease is valid only after the host has applied everything up to `index`.
  */
 export interface LeaseGrantMessage {
@@ -96,7 +96,7 @@ export interface LeaseGrantMessage {
   readonly bootId: string;
   readonly sequence: number;
   readonly index: LogIndex;
-  readonly holdMs: number;
+  readonly durationMs: number;
   /** Time in ms until it should ask again. */
   readonly renewMs: number;
 }

@@ -185,7 +185,7 @@ function readRenewal(r: PayloadReader, fields: number): LeaseRenewMessage {
 function readGrant(r: PayloadReader, fields: number): LeaseGrantMessage {
   expectFields(fields, 5);
   const bootId = r.string(WIRE_LIMITS.bootIdBytes);
-  return { type: 'leaseGrant', bootId, sequence: r.uint(), index: r.uint(), holdMs: r.uint(), renewMs: r.uint() };
+  return { type: 'leaseGrant', bootId, sequence: r.uint(), index: r.uint(), durationMs: r.uint(), renewMs: r.uint() };
 }
 
 function readSlowLeader(r: PayloadReader, fields: number): PeerMessage {

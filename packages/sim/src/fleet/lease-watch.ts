@@ -27,7 +27,7 @@ export class LeaseWatch {
   received(message: PeerMessage): void {
     if (message.type !== 'leaseGrant') return;
     const askedMs = this.#sentMs.get(message.sequence) ?? Number.NEGATIVE_INFINITY;
-    this.#grants.push({ index: message.index, askedMs, untilMs: askedMs + message.holdMs });
+    this.#grants.push({ index: message.index, askedMs, untilMs: askedMs + message.durationMs });
     if (this.#grants.length > KEPT) this.#grants.shift();
   }
 

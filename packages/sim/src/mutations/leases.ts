@@ -14,7 +14,7 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
     { ...COMMON, budget: 300 },
     TIGHT_LEASES,
     { find: '  #sequence = 0;', replace: '  #sequence = 0;\n  clockMs = 0;' },
-    { find: 'sentAtMs + holdMs', replace: 'this.clockMs + holdMs' },
+    { find: 'sentAtMs + durationMs', replace: 'this.clockMs + durationMs' },
     { find: 'this.#keeper.clock(nowMs);', replace: 'this.#keeper.clock(nowMs);\n    this.#own.clockMs = nowMs;' },
   ),
   bug(

@@ -25,7 +25,7 @@ export const LOST_CHANGE_MUTATIONS: readonly Mutation[] = [
     'a VM starts on an image that another guest has open',
     { ...RESTORED, budget: 200 },
     {
-      find: '    inUseHold(input, vm) ??\n',
+      find: '    inUseBlocker(input, vm) ??\n',
       replace: '',
     },
   ),

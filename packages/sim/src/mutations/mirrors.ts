@@ -70,7 +70,7 @@ export const MIRROR_MUTATIONS: readonly Mutation[] = [
     'client-not-recorded',
     'a guest starts before its client of Ceph is recorded',
     { ...CEPH, make: lostOpenings, hosts: 5 },
-    { file: 'host/mirrors/start-hold', find: 'isRecorded(known, found)', replace: 'volume.created' },
+    { file: 'host/mirrors/start-blocker', find: 'isRecorded(known, found)', replace: 'volume.created' },
   ),
   bug('lost-write-unnoticed', 'an image that has lost a write is attached again below its guest', DAMAGE, {
     find: 'if (drbd.hasLostWrites === true) return stepAfterLoss(known);',

@@ -115,7 +115,7 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
     {
       find: 'if (this.#gathering.renewal(from, message)) return undefined;',
       replace:
-        "if (this.#gathering.renewal(from, message)) return void this.#parts.transport.send(from, { ...message, type: 'leaseGrant', index: 0, holdMs: 15_000, renewMs: 1_500 });",
+        "if (this.#gathering.renewal(from, message)) return void this.#parts.transport.send(from, { ...message, type: 'leaseGrant', index: 0, durationMs: 15_000, renewMs: 1_500 });",
     },
   ),
   bug(

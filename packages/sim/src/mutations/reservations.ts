@@ -6,7 +6,7 @@ const CALM = { budget: 20, workload: 'reservations', profile: 'calm', hosts: 3, 
 /** The planted bugs. */
 export const RESERVATION_MUTATIONS: readonly Mutation[] = [
   bug('starts-without-room', 'a host starts a VM that has not got its memory back', CALM, {
-    find: 'roomHold(state, vm, hostId) ??',
+    find: 'roomBlocker(state, vm, hostId) ??',
     replace: '',
   }),
   bug('room-granted-unseen', 'a stopped VM gets its memory back on a full host', CALM, {

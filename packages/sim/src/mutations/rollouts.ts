@@ -16,7 +16,7 @@ export const ROLLOUT_MUTATIONS: readonly Mutation[] = [
     'sets-forgotten-after-hook',
     'a host reboots although a set lost a member during its hook',
     { ...HOOKS, workload: 'upkeep-hooks', profile: 'calm', budget: 200 },
-    { file: 'host/system/hooks', find: 'rebootHold(state, one, host)', replace: 'undefined' },
+    { file: 'host/system/hooks', find: 'rebootBlocker(state, one, host)', replace: 'undefined' },
   ),
   bug('turn-ends-before-hook', 'a host reports its end before its second hook has run', HOOKS, {
     file: 'host/system/hooks',

@@ -18,7 +18,7 @@ export const SECRET_MUTATIONS: readonly Mutation[] = [
     replace: 'next.wraps',
   }),
   bug('starts-before-its-secret', 'a VM starts before its host can read its secret', WHERE, {
-    find: '??\n    secretHold(state, vm, hostId)',
+    find: '??\n    secretBlocker(state, vm, hostId)',
     replace: '',
   }),
   bug('old-key-dropped-early', 'a host drops its old key before its wraps are replaced', WHERE, {

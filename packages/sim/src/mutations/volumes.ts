@@ -8,7 +8,7 @@ export const VOLUME_MUTATIONS: readonly Mutation[] = [
     'a VM is started although its volume is not on its host',
     { budget: 40, workload: 'volumes' },
     {
-      file: 'host/volumes/start-hold',
+      file: 'host/volumes/start-blocker',
       find: 'if (found === undefined) {',
       replace: 'if (found === undefined) return undefined;\n  if (found === undefined) {',
     },

@@ -65,7 +65,7 @@ export function describeMessage(peer: PeerMessage): string {
     case 'leaseRenew':
       return `lease renewal ${peer.sequence}`;
     case 'leaseGrant':
-      return `lease ${peer.sequence} granted for ${peer.holdMs} ms as of ${peer.index}`;
+      return `lease ${peer.sequence} granted for ${peer.durationMs} ms as of ${peer.index}`;
     case 'slowLeader':
       return `${peer.isAnswer ? 'agrees that' : 'asks whether'} the leader of term ${peer.term} is slow`;
     case 'subscribe':

@@ -246,7 +246,7 @@ function contentOf(peer: PeerMessage): Pick<Row<'messages'>, 'term' | 'index' | 
     case 'leaseRenew':
       return { term: 0, index: 0, a: peer.sequence, b: 0 };
     case 'leaseGrant':
-      return { term: 0, index: peer.index, a: peer.sequence, b: peer.holdMs };
+      return { term: 0, index: peer.index, a: peer.sequence, b: peer.durationMs };
     case 'feed':
       return { term: peer.term, index: peer.after, a: peer.entries.length, b: 0 };
     case 'subscribe':

@@ -1,6 +1,6 @@
 /** Connects the twins of the secret driver to the daemons of a world. */
 import type { Random } from '@n3x/core/base/random';
-import { SECRET_NOT_READY } from '@n3x/core/host/vm/secret-hold';
+import { SECRET_NOT_READY } from '@n3x/core/host/vm/secret-blocker';
 import type { LoopInput } from '@n3x/core/loop/input';
 import { secretsOf } from '@n3x/core/machine/secret/uses';
 import type { DriverPort } from '@n3x/core/ports/driver';

@@ -100,7 +100,7 @@ export class SimulatedNetworks {
         // Most runs have no networks, and nothing to wait for.
         if (networks.networks.length > 0 || networks.lans !== undefined || this.#links.length > 0) this.#later(MAKE_MS);
       },
-      hold: (_address, untilMs) => this.#hold(untilMs - this.#nowMs()),
+      assignAddress: (_address, untilMs) => this.#assignAddress(untilMs - this.#nowMs()),
     };
   }
 
@@ -114,11 +114,11 @@ export class SimulatedNetworks {
     this.#tables = [];
     this.#made.clear();
     this.#namedUntilMs.clear();
-    this.#hold(0);
+    this.#assignAddress(0);
   }
 
   /** The kernel removes the address in time, or half a second late. */
-  #hold(forMs: number): void {
+  #assignAddress(forMs: number): void {
     const holding = ++this.#holding;
     this.#onAddress(forMs > 0);
     if (forMs <= 0) return;

@@ -1,6 +1,6 @@
 /** One host in a trial of mirrors: the real worker and gate, over a copy of the state that may lag. */
 import { hasOpenedMirrors } from '@n3x/core/host/mirrors/receiver';
-import { mirrorHold } from '@n3x/core/host/mirrors/start-hold';
+import { mirrorBlocker } from '@n3x/core/host/mirrors/start-blocker';
 import { MirrorWorker } from '@n3x/core/host/mirrors/worker';
 import type { Command } from '@n3x/core/machine/command';
 import { SAMPLE_START_MS, type SampleCluster } from '@n3x/core/machine/sample';
@@ -76,7 +76,7 @@ export class MirrorHost {
     if (stream?.targetId === this.id)
       return hasOpenedMirrors(state, vm, this.id, this.worker.observed) ? { name, epoch: stream.index } : undefined;
     if (vm.assignment?.hostId !== this.id) return undefined;
-    const isHeld = mirrorHold(state, vm, this.id, this.worker.observed) !== undefined;
+    const isHeld = mirrorBlocker(state, vm, this.id, this.worker.observed) !== undefined;
     return isHeld ? undefined : { name, epoch: vm.assignment.epoch };
   }
 }

@@ -6,7 +6,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
 import { inForce } from '@n3x/core/machine/in-force';
 import { bootServers, installersOf, isDiscovering } from '@n3x/core/machine/netboot/images';
-import { installHold } from '@n3x/core/machine/netboot/install';
+import { installBlocker } from '@n3x/core/machine/netboot/install';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { bareMachineSchema } from '@n3x/core/model/host/hardware';
 import type { Host } from '@n3x/core/model/host/host';
@@ -114,7 +114,9 @@ async function getDiscovery(call: Call<'getDiscovery'>): Promise<RouteResult<'ge
     machines,
     installs: installs.map((one) => ({
       ...one,
-      waitsFor: state.host(one.hostId)?.reachable ? (installHold(state, one) ?? '') : 'its boot server is unreachable',
+      waitsFor: state.host(one.hostId)?.reachable
+        ? (installBlocker(state, one) ?? '')
+        : 'its boot server is unreachable',
     })),
     installers: installersOf(state).map((one) => ({ ...one, isOpen: isDiscovering(one, Date.now()) })),
     servers: bootServers(state).map((host) => ({

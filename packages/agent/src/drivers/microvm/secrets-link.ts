@@ -2,7 +2,7 @@
 
 import { describeError } from '@n3x/core/base/errors';
 import { SECRETS_DISK } from '@n3x/core/guest/secrets';
-import { SECRET_NOT_READY } from '@n3x/core/host/vm/secret-hold';
+import { SECRET_NOT_READY } from '@n3x/core/host/vm/secret-blocker';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';

@@ -62,8 +62,8 @@ export class ClusterAddress {
     this.#journal = journal;
   }
 
-  /** See `NetworkPort.hold`. Only the last call counts. */
-  async hold(address: string, untilMs: number): Promise<void> {
+  /** See `NetworkPort.assignAddress`. Only the last call counts. */
+  async assignAddress(address: string, untilMs: number): Promise<void> {
     this.#wanted = { address, untilMs };
     if (this.#working) return;
     this.#working = true;

@@ -142,8 +142,8 @@ export class NetworkDriver implements NetworkPort {
     return this.#watcher.observe();
   }
 
-  hold(address: string, untilMs: number): void {
-    void this.#address.hold(address, untilMs);
+  assignAddress(address: string, untilMs: number): void {
+    void this.#address.assignAddress(address, untilMs);
   }
 
   /** Why guests cannot use this network; empty if they can. */

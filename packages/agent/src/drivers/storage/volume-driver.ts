@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
 import { backoffDelay } from '@n3x/core/base/backoff';
-import { volumeProblem } from '@n3x/core/host/volumes/start-hold';
+import { volumeProblem } from '@n3x/core/host/volumes/start-blocker';
 import type { PoolFacts } from '@n3x/core/model/volume/pool';
 import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import type { DriverVm } from '@n3x/core/ports/driver';

@@ -37,9 +37,9 @@ export interface GoingDown {
 }
 
 /** Waits while the order says so. The loop has its own limits, and this one is for a loop that no longer runs. */
-async function waitWhile(host: GoingDown, sinceMs: number, holds: (order: ShutdownOrder) => boolean): Promise<void> {
+async function waitWhile(host: GoingDown, sinceMs: number, mustWait: (order: ShutdownOrder) => boolean): Promise<void> {
   const deadline = sinceMs + STOP_WAIT_MAX_SECONDS * 1000 + IDLE_MS;
-  while (holds(host.order()) && performance.now() < deadline) await sleep(ORDER_POLL_MS);
+  while (mustWait(host.order()) && performance.now() < deadline) await sleep(ORDER_POLL_MS);
 }
 
 async function shutDown(host: GoingDown, name: string, sinceMs: number): Promise<void> {

@@ -54,10 +54,10 @@ import { clean, findOrphans, type Orphan, type OrphanContext } from './orphans.t
 import { openGuestPort } from './ports/guest-port.ts';
 import { bootStartMs } from './probes/guest-boot.ts';
 import { DirectSupervisor } from './supervise/direct-supervisor.ts';
+import { StopBarriers } from './supervise/stop-barriers.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
 import { resolveSupervisor, type SupervisorChoice } from './supervise/supervisor-choice.ts';
 import { SystemdSupervisor } from './supervise/systemd-supervisor.ts';
-import { UnitHolds } from './supervise/unit-holds.ts';
 import { Switches } from './switch/switches.ts';
 import { VmActions } from './vm-actions.ts';
 
@@ -94,7 +94,7 @@ export class MicrovmDriver implements DriverPort {
   readonly #direct: DirectSupervisor;
   readonly #systemd: SystemdSupervisor;
   readonly #devices: VmDevices | undefined;
-  readonly #holds: UnitHolds | undefined;
+  readonly #barriers: StopBarriers | undefined;
   #watched: readonly DriverVm[] = [];
   #shutdownOrder: ShutdownOrder = { held: [], staysUp: false };
   readonly choice: SupervisorChoice;
@@ -128,7 +128,7 @@ export class MicrovmDriver implements DriverPort {
     this.kept = new KeptData({ layout, stateDir, store: options.volumes.store, journal });
     this.choice = choice;
     this.vmHost = { layout, hasUnits: choice.kind === 'systemd' };
-    this.#holds = choice.kind === 'systemd' ? new UnitHolds(exec, journal) : undefined;
+    this.#barriers = choice.kind === 'systemd' ? new StopBarriers(exec, journal) : undefined;
     const lending = { layout, journal, hasUnits: choice.kind === 'systemd', signal: this.#abort.signal };
     const onChange = () => this.observeAgain();
     this.#devices = options.devices && new VmDevices({ ...options.devices, ...lending, onChange });
@@ -441,7 +441,7 @@ export class MicrovmDriver implements DriverPort {
 
   orderShutdown(order: ShutdownOrder): void {
     this.#shutdownOrder = order;
-    void this.#holds?.set(order.held);
+    void this.#barriers?.set(order.held);
   }
 
   watch(vms: readonly { readonly vm: DriverVm; readonly power: Power }[]): void {

@@ -6,7 +6,7 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import { holds } from '../../model/snapshot/snapshot.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
 import type { ObservedMirror, OpenMirror } from '../../ports/mirrors.ts';
-import { volumeImageOn } from '../images/start-hold.ts';
+import { volumeImageOn } from '../images/start-blocker.ts';
 import { assignedEpoch, isBusy, isRecorded, type MirrorStep } from './step.ts';
 
 /** The mirrors of a host, by name; undefined before the first look. */

@@ -3,7 +3,7 @@ import t from 'tap';
 import { MirrorLab, there } from '../../machine/mirror/test-cluster.ts';
 import { mirrorName } from '../../model/mirror/mirror.ts';
 import type { ObservedDrbd } from '../../ports/mirrors.ts';
-import { mirrorHold } from './start-hold.ts';
+import { mirrorBlocker } from './start-blocker.ts';
 
 /** A VM that has opened its mirror on n1, and has failed over to n2. */
 function takenOver() {
@@ -101,10 +101,10 @@ await t.test('an image that has lost writes is attached again only after its gue
     actions: [{ type: 'close' }],
     commands: [{ problem: /n3xctl vm stop db --force/ }],
   });
-  const holdOf = (mirrors: typeof lossy) =>
-    mirrorHold(lab.state, there(lab.state.vm('db')), 2, new Map(mirrors.map((one) => [one.name, one])));
-  t.equal(holdOf(lossy)?.reason, 'WaitsForMirror');
-  t.equal(holdOf(open(failed)), undefined, "a guest may use the peer's image");
+  const blockerOf = (mirrors: typeof lossy) =>
+    mirrorBlocker(lab.state, there(lab.state.vm('db')), 2, new Map(mirrors.map((one) => [one.name, one])));
+  t.equal(blockerOf(lossy)?.reason, 'WaitsForMirror');
+  t.equal(blockerOf(open(failed)), undefined, "a guest may use the peer's image");
   t.match(lab.steps(2, open(failed)).actions, [{ type: 'setUp' }]);
 });
 

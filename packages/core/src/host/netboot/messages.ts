@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import type { NetbootCommand } from '../../machine/netboot/commands.ts';
-import { installHold, installOfPeer } from '../../machine/netboot/install.ts';
+import { installBlocker, installOfPeer } from '../../machine/netboot/install.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { Token } from '../../model/cluster/cluster.ts';
 import { bareMachineSchema } from '../../model/host/hardware.ts';
@@ -34,7 +34,7 @@ export type InstallOrder = NonNullable<InstallerAnswer['order']>;
 /** The order of this boot server for a key. An order alone allows no write, so any state will do. */
 export function orderFor(state: ClusterState, hostId: number, peerId: string): InstallOrder | undefined {
   const install = installOfPeer(state, peerId);
-  if (install?.hostId !== hostId || install.built === undefined || installHold(state, install)) return undefined;
+  if (install?.hostId !== hostId || install.built === undefined || installBlocker(state, install)) return undefined;
   const { name, createdIndex, layout, wipe, step, built } = install;
   return { name, createdIndex, layout, wipe, step, built };
 }

@@ -3,7 +3,7 @@ import { SampleCluster } from '../../machine/sample.ts';
 import { type NetworkChanges, networkSpecSchema } from '../../model/network/network.ts';
 import type { NetworkRule } from '../../model/network/network-rule.ts';
 import { NO_NETWORKS } from '../../ports/networks.ts';
-import { hostNetworks, networkHold } from './host-networks.ts';
+import { hostNetworks, networkBlocker } from './host-networks.ts';
 
 /** Two hosts with these addresses, and a VM on n1. */
 function lab(...addresses: readonly (readonly string[])[]): SampleCluster {
@@ -142,7 +142,7 @@ t.test('a tap that two flakes name belongs to the VM that runs', (t) => {
   const guests = hostNetworks(cluster.state, 1).networks[0]?.guests.filter(({ tap }) => tap === 'vm-own');
   t.match(guests, [{ vm: 'two' }]);
   const vm = cluster.state.vm('one');
-  t.match(vm && networkHold(cluster.state, vm, new Map()), { reason: 'SameMac', message: /VM two .* same MAC/ });
+  t.match(vm && networkBlocker(cluster.state, vm, new Map()), { reason: 'SameMac', message: /VM two .* same MAC/ });
   t.end();
 });
 
@@ -153,10 +153,14 @@ t.test('a VM waits for its networks', (t) => {
   if (vm === undefined || network === undefined) throw new Error('they were created');
   const seen = (problem: string, createdIndex = network.createdIndex) =>
     new Map([['lan', { name: 'lan', createdIndex, problem }]]);
-  t.match(networkHold(state, vm, new Map()), { phase: 'building', reason: 'ConnectingNetwork' });
-  t.match(networkHold(state, vm, seen('', 1)), { phase: 'building' }, 'an earlier network of that name');
-  t.match(networkHold(state, vm, seen('busy')), { phase: 'failed', reason: 'NetworkFailed', message: /lan .*: busy/ });
-  t.equal(networkHold(state, vm, seen('')), undefined);
+  t.match(networkBlocker(state, vm, new Map()), { phase: 'building', reason: 'ConnectingNetwork' });
+  t.match(networkBlocker(state, vm, seen('', 1)), { phase: 'building' }, 'an earlier network of that name');
+  t.match(networkBlocker(state, vm, seen('busy')), {
+    phase: 'failed',
+    reason: 'NetworkFailed',
+    message: /lan .*: busy/,
+  });
+  t.equal(networkBlocker(state, vm, seen('')), undefined);
   t.end();
 });
 

@@ -15,7 +15,7 @@ import {
   type ObservedNetwork,
   type PublishedPort,
 } from '../../ports/networks.ts';
-import type { VolumeHold } from '../volumes/start-hold.ts';
+import type { StartBlocker } from '../volumes/start-blocker.ts';
 import { clusterPortsOf } from './cluster-ports.ts';
 import { addressOf, connected, leaseOf, publishedAddress, shapeField } from './connected.ts';
 import { lansOf } from './lans.ts';
@@ -196,11 +196,11 @@ function sameMac(state: ClusterState, vm: Vm, network: string, mac: string): str
 }
 
 /** Why the VM must not start yet: a network that it is on does not work on this host. Undefined when it may start. */
-export function networkHold(
+export function networkBlocker(
   state: ClusterState,
   vm: Vm,
   observed: ReadonlyMap<string, ObservedNetwork>,
-): VolumeHold | undefined {
+): StartBlocker | undefined {
   for (const { on, mac } of connected(state, vm)) {
     const twin = sameMac(state, vm, on.name, mac);
     if (twin !== undefined) {

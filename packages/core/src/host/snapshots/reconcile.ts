@@ -31,7 +31,7 @@ import { type ActionFailure, failureText } from '../attempts.ts';
 import { isBeforeRecovery, isLostOrUnapplied } from '../lost-future.ts';
 import { type ObservedMirrors, openingToRead } from '../mirrors/content-step.ts';
 import { hostVolume } from '../volumes/copies.ts';
-import type { VolumeHold } from '../volumes/start-hold.ts';
+import type { StartBlocker } from '../volumes/start-blocker.ts';
 
 /** Attempts without progress after which a target reports its problem. */
 const QUIET_ATTEMPTS = 3;
@@ -322,7 +322,7 @@ export function reconcileSnapshots(input: SnapshotInput): SnapshotSteps {
 }
 
 /** A VM does not start while a snapshot that was requested before is still to be taken. */
-export function snapshotHold(state: ClusterState, vm: Vm, hostId: number): VolumeHold | undefined {
+export function snapshotBlocker(state: ClusterState, vm: Vm, hostId: number): StartBlocker | undefined {
   const pending = vmVolumes(vm)
     .flatMap((volume) => snapshotsOf(state, volume))
     .find((snapshot) => isPending(snapshot) && snapshot.hostId === hostId && canBeTaken(state, snapshot));

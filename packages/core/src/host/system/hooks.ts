@@ -5,7 +5,7 @@
 
 import type { RolloutReport } from '../../machine/rollout/commands.ts';
 import { whyNeeded } from '../../machine/rollout/guard.ts';
-import { rebootHold } from '../../machine/rollout/vms.ts';
+import { rebootBlocker } from '../../machine/rollout/vms.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { RolloutHost } from '../../model/rollout/rollout-host.ts';
 import type { ObservedSystem, ObservedTurn, SystemAction, SystemChange } from '../../ports/system.ts';
@@ -26,7 +26,7 @@ export function beforeChange(
   if (!turn.before.ok && back !== true) return turn.before.message;
   // The hook may have taken minutes, and the cluster gave the turn before it.
   const host = state.host(hostId);
-  const need = host && (whyNeeded(state, host, []) ?? (mayStop ? undefined : rebootHold(state, one, host)));
+  const need = host && (whyNeeded(state, host, []) ?? (mayStop ? undefined : rebootBlocker(state, one, host)));
   if (need === undefined && turn.after === undefined) return undefined;
   return 'another voter or a VM of a set went away while the hook ran, so the host was not changed';
 }

@@ -6,7 +6,7 @@ import { isLeaving, moveOf } from '../../model/move/move.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { stoppingFirst } from '../stop-order/rules.ts';
-import { volumeHold } from '../volumes/start-hold.ts';
+import { volumeBlocker } from '../volumes/start-blocker.ts';
 import { withCdroms } from './cdroms.ts';
 import { confirmationOf } from './confirmations.ts';
 import { withLack } from './devices.ts';
@@ -170,15 +170,15 @@ function stopAndRemove(pass: Pass, vm: Vm, { epoch }: Assignment, found: Observe
 function withUnreadable({ input: { state, hostId, volumes } }: Pass, vm: Vm, step: Step): Step {
   if (volumes.unreadable === undefined || step.seen.phase !== 'stopped' || step.seen.reason !== '') return step;
   const unreadable = vm.volumes?.filter(({ uid }) => volumes.unreadable?.includes(uid));
-  const hold = volumeHold(state, { ...vm, volumes: unreadable }, hostId, volumes);
-  return hold?.phase === 'failed' ? { ...step, seen: { ...hold, phase: 'stopped' } } : step;
+  const blocker = volumeBlocker(state, { ...vm, volumes: unreadable }, hostId, volumes);
+  return blocker?.phase === 'failed' ? { ...step, seen: { ...blocker, phase: 'stopped' } } : step;
 }
 
 /** Builds, starts, stops or changes a VM that stays on this host. */
 function convergeOnSpec(pass: Pass, vm: Vm, assignment: Assignment, found: ObservedVm | undefined): void {
   const { input, result } = pass;
   const { state, backoff } = input;
-  let step = stepFor(vm, assignment.epoch, found, backoff, input, pass.startHold);
+  let step = stepFor(vm, assignment.epoch, found, backoff, input, pass.startBlocker);
   // The status of a stalled guest says why it does not execute, and these steps could replace that.
   if (found?.runState === undefined) {
     step = withCdroms(input, vm, found, step);

@@ -3,7 +3,7 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import { CDROM_FAILED, CDROMS, CHANGING_CDROM } from '../../model/vm/boot-limits.ts';
 import { bootOf, type Vm } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
-import { cdromsOn, imageHold } from '../images/start-hold.ts';
+import { cdromsOn, imageBlocker } from '../images/start-blocker.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import type { Step } from './step.ts';
 
@@ -32,8 +32,8 @@ export function withCdroms(
       ? { ...step, seen: { ...step.seen, reason: hasFailed ? CDROM_FAILED : CHANGING_CDROM, message } }
       : step;
   if (wanted.includes(undefined)) {
-    const hold = imageHold(state, vm, hostId);
-    return saying(hold?.phase === 'failed', hold?.message ?? '');
+    const blocker = imageBlocker(state, vm, hostId);
+    return saying(blocker?.phase === 'failed', blocker?.message ?? '');
   }
   if (cdroms.every((id, at) => id === (found.cdroms?.[at] ?? null))) return step;
   const action: DriverAction = { type: 'insert', name: vm.name, uid: vm.uid, cdroms };

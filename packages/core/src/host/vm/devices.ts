@@ -5,7 +5,7 @@ import type { FormerClaim } from '../../model/device/device.ts';
 import { claimedDevices, DEVICE_MISSING, mappingOn, usedDevices } from '../../model/device/device-uses.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
-import type { VolumeHold } from '../volumes/start-hold.ts';
+import type { StartBlocker } from '../volumes/start-blocker.ts';
 import type { BackoffView } from './backoff.ts';
 import type { Step } from './step.ts';
 
@@ -18,7 +18,7 @@ interface Turn {
 }
 
 /** Why the VM must not start yet. One apply can take a device from a VM and give it to the next. */
-export function deviceHold(state: ClusterState, vm: Vm, hostId: number): VolumeHold | undefined {
+export function deviceBlocker(state: ClusterState, vm: Vm, hostId: number): StartBlocker | undefined {
   for (const name of claimedDevices(vm.spec)) {
     const former = state
       .table('device')

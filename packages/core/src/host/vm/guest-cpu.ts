@@ -1,4 +1,4 @@
-/** Gives each start its CPU, and holds it back while the host cannot. */
+/** Gives each start its CPU, and blocks it while the host cannot. */
 
 import { inForce } from '../../machine/in-force.ts';
 import { bootStateOn } from '../../machine/move/boot-state.ts';
@@ -11,7 +11,7 @@ import { isNameable, surplusOf } from '../../model/placement/cpu-features.ts';
 import { CPU_FEATURES } from '../../model/placement/cpu-names.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { DriverAction } from '../../ports/driver.ts';
-import type { VolumeHold } from '../volumes/start-hold.ts';
+import type { StartBlocker } from '../volumes/start-blocker.ts';
 
 /** The host that starts a guest. */
 export interface CpuHost {
@@ -29,7 +29,7 @@ function processorOf({ state, hostId, facts }: CpuHost): Processor | undefined {
 }
 
 /** Why a VM must not start here now. */
-export function cpuHold(host: CpuHost, { spec }: Vm): VolumeHold | undefined {
+export function cpuBlocker(host: CpuHost, { spec }: Vm): StartBlocker | undefined {
   const doubt = host.facts?.doubt;
   if (doubt?.holdsStarts === true) {
     return { phase: 'building', reason: 'WaitsForProbe', message: `waits for its host: ${doubt.message}` };

@@ -2,7 +2,7 @@ import { moveSnapshotStep } from '../../machine/snapshot/before-move.ts';
 import { type Move, moveOf } from '../../model/move/move.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
-import { receiverHold, targetStep } from './live.ts';
+import { receiverBlocker, targetStep } from './live.ts';
 import { clearOrphan, isLeftOver, LEFT_OVER } from './orphans.ts';
 import { addAction, addLiveStep, type Pass } from './pass.ts';
 import { cannotPrepare, stepToPrepared } from './prepare.ts';
@@ -34,7 +34,7 @@ function prepare(pass: Pass, vm: Vm, move: Move, found: ObservedVm | undefined):
   if (built === undefined) return;
   // The report stops the VM on its old host, so it waits until most of the data is here.
   const waitsForData = built.failure === undefined && moveSnapshotStep(state, vm) !== 'over';
-  const hold = built.runner === undefined ? undefined : receiverHold(input, vm);
-  if (hold?.phase === 'failed') result.built.push(cannotPrepare(hostId, vm, move, hold.message));
-  if (!waitsForData && hold === undefined) result.built.push(built);
+  const blocker = built.runner === undefined ? undefined : receiverBlocker(input, vm);
+  if (blocker?.phase === 'failed') result.built.push(cannotPrepare(hostId, vm, move, blocker.message));
+  if (!waitsForData && blocker === undefined) result.built.push(built);
 }

@@ -4,8 +4,8 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { ADDING_VOLUME, lateVolumes, plugProblem, RESTART_NEEDED, VOLUME_FAILED } from '../../model/volume/hot-plug.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
-import { imageHold } from '../images/start-hold.ts';
-import { type VolumeView, volumeHold } from '../volumes/start-hold.ts';
+import { imageBlocker } from '../images/start-blocker.ts';
+import { type VolumeView, volumeBlocker } from '../volumes/start-blocker.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import type { Step } from './step.ts';
 import { driverVm } from './want.ts';
@@ -30,11 +30,12 @@ export function withLateVolumes(turn: Turn, vm: Vm, found: ObservedVm | undefine
     step.seen.reason === '' ? { ...step, seen: { phase, reason, message } } : step;
   const late = vmVolumes(vm).filter(({ uid }) => uids.includes(uid));
   if (late.some(({ created }) => !created)) {
-    const hold = imageHold(state, vm, hostId) ?? volumeHold(state, { ...vm, volumes: late }, hostId, turn.volumes);
-    if (hold?.phase !== 'failed') return saying(ADDING_VOLUME, hold?.message ?? '');
+    const blocker =
+      imageBlocker(state, vm, hostId) ?? volumeBlocker(state, { ...vm, volumes: late }, hostId, turn.volumes);
+    if (blocker?.phase !== 'failed') return saying(ADDING_VOLUME, blocker?.message ?? '');
     return saying(
       VOLUME_FAILED,
-      `runs, but gets no snapshots or backups until its new volume exists: ${hold.message}`,
+      `runs, but gets no snapshots or backups until its new volume exists: ${blocker.message}`,
       'unhealthy',
     );
   }

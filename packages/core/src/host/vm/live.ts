@@ -17,14 +17,14 @@ import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { isUnderWay } from '../../ports/live.ts';
 import type { ObservedMirror } from '../../ports/mirrors.ts';
 import type { ObservedNetwork } from '../../ports/networks.ts';
-import { imageHold } from '../images/start-hold.ts';
+import { imageBlocker } from '../images/start-blocker.ts';
 import { hasOpenedMirrors } from '../mirrors/receiver.ts';
-import { networkHold } from '../networks/host-networks.ts';
-import type { VolumeHold, VolumeView } from '../volumes/start-hold.ts';
+import { networkBlocker } from '../networks/host-networks.ts';
+import type { StartBlocker, VolumeView } from '../volumes/start-blocker.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import { withCdroms } from './cdroms.ts';
 import { bootedOf } from './prepare.ts';
-import { secretHold } from './secret-hold.ts';
+import { secretBlocker } from './secret-blocker.ts';
 import type { Seen } from './seen.ts';
 import { type Clocks, driverVm } from './want.ts';
 
@@ -130,12 +130,15 @@ export function liveStep(turn: Turn, vm: Vm, found: ObservedVm | undefined): Liv
 }
 
 /** Why the target of a live migration is not ready for the stream; undefined when it is. */
-export function receiverHold({ state, hostId, networks, lease }: Turn, vm: Vm): Omit<VolumeHold, 'reason'> | undefined {
+export function receiverBlocker(
+  { state, hostId, networks, lease }: Turn,
+  vm: Vm,
+): Omit<StartBlocker, 'reason'> | undefined {
   if (streamWaits(state, vm)) return { phase: 'building', message: 'waits for a snapshot' };
   if (isFenced(vm.spec) && lease.nowMs >= lease.untilMs) {
     return { phase: lease.isBroken === true ? 'failed' : 'building', message: lease.problem ?? 'waits for a lease' };
   }
-  return imageHold(state, vm, hostId) ?? networkHold(state, vm, networks) ?? secretHold(state, vm, hostId);
+  return imageBlocker(state, vm, hostId) ?? networkBlocker(state, vm, networks) ?? secretBlocker(state, vm, hostId);
 }
 
 function receiverStart(turn: Turn, vm: Vm, move: Move): LiveStep {

@@ -10,21 +10,21 @@ import type { Vm } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import type { ObservedMirror } from '../../ports/mirrors.ts';
 import type { ObservedNetwork } from '../../ports/networks.ts';
-import { imageHold } from '../images/start-hold.ts';
-import { mirrorHold } from '../mirrors/start-hold.ts';
-import { networkHold } from '../networks/host-networks.ts';
-import { snapshotHold } from '../snapshots/reconcile.ts';
+import { imageBlocker } from '../images/start-blocker.ts';
+import { mirrorBlocker } from '../mirrors/start-blocker.ts';
+import { networkBlocker } from '../networks/host-networks.ts';
+import { snapshotBlocker } from '../snapshots/reconcile.ts';
 import { type LostChanges, lostChanges } from '../volumes/guest-volumes.ts';
-import { inUseHold, type VolumeHold, type VolumeView, volumeHold } from '../volumes/start-hold.ts';
+import { inUseBlocker, type StartBlocker, type VolumeView, volumeBlocker } from '../volumes/start-blocker.ts';
 import type { TrialResult } from './build-trial.ts';
 import type { Confirmation } from './confirmations.ts';
-import { deviceHold, withDevices } from './devices.ts';
-import { type CpuHost, cpuHold, withCpu } from './guest-cpu.ts';
+import { deviceBlocker, withDevices } from './devices.ts';
+import { type CpuHost, cpuBlocker, withCpu } from './guest-cpu.ts';
 import type { LiveReport, LiveStep } from './live.ts';
 import type { VmPortsInUse } from './ports-in-use.ts';
 import type { VmMoveBuilt } from './prepare.ts';
-import { roomHold } from './room-hold.ts';
-import { secretHold } from './secret-hold.ts';
+import { roomBlocker } from './room-blocker.ts';
+import { secretBlocker } from './secret-blocker.ts';
 import type { Seen } from './seen.ts';
 import { type Builder, type SourcesCommand, withSources } from './sources.ts';
 import { type StartWait, withOrderStatus } from './start-order.ts';
@@ -101,7 +101,7 @@ export interface Pass {
   /** The lost changes that the state does not know yet, by uid of their VM. */
   readonly lost: ReadonlyMap<string, LostChanges>;
   /** Why a VM must not start here yet; undefined when it may. */
-  readonly startHold: (vm: Vm) => VolumeHold | undefined;
+  readonly startBlocker: (vm: Vm) => StartBlocker | undefined;
   /** The steps append to these lists. */
   readonly result: { readonly [List in keyof Reconciliation]: Reconciliation[List][number][] };
 }
@@ -117,17 +117,17 @@ export function beginPass(input: ReconcileInput): Pass {
     if (managed === undefined || state.vm(name)?.uid === managed.uid) continue;
     if (process !== undefined || !isLostIndex(state.cluster, managed.epoch)) misnamed.set(managed.uid, found);
   }
-  const startHold = (vm: Vm) =>
-    roomHold(state, vm, hostId) ??
-    imageHold(state, vm, hostId) ??
-    mirrorHold(state, vm, hostId, input.mirrors) ??
-    volumeHold(state, vm, hostId, input.volumes) ??
-    snapshotHold(state, vm, hostId) ??
-    inUseHold(input, vm) ??
-    networkHold(state, vm, input.networks) ??
-    deviceHold(state, vm, hostId) ??
-    secretHold(state, vm, hostId) ??
-    cpuHold(input, vm);
+  const startBlocker = (vm: Vm) =>
+    roomBlocker(state, vm, hostId) ??
+    imageBlocker(state, vm, hostId) ??
+    mirrorBlocker(state, vm, hostId, input.mirrors) ??
+    volumeBlocker(state, vm, hostId, input.volumes) ??
+    snapshotBlocker(state, vm, hostId) ??
+    inUseBlocker(input, vm) ??
+    networkBlocker(state, vm, input.networks) ??
+    deviceBlocker(state, vm, hostId) ??
+    secretBlocker(state, vm, hostId) ??
+    cpuBlocker(input, vm);
 
   const result = {
     actions: [],
@@ -146,7 +146,7 @@ export function beginPass(input: ReconcileInput): Pass {
     stopWaits: [],
     freezeWaits: [],
   };
-  return { input, observed, misnamed, lost: lostChanges(input), startHold, result };
+  return { input, observed, misnamed, lost: lostChanges(input), startBlocker, result };
 }
 
 /** Adds an action with its sources, devices and CPU. If the log must name the sources first, adds that command instead. */

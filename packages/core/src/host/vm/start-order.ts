@@ -1,5 +1,5 @@
 /**
- * Holds the start of a VM back until its predecessors are ready, or its time limit has passed.
+ * Blocks the start of a VM until its predecessors are ready, or its time limit has passed.
  *
  * After a power cut, the state still says that all VMs run. So the last report of a predecessor on another host proves
  * nothing. The waiting host reports the index at which it began to wait, and the predecessor's host repeats that index

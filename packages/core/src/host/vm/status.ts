@@ -12,7 +12,7 @@ import { type CpuHost, reportedBootState } from './guest-cpu.ts';
 import type { Seen } from './seen.ts';
 import { stopLimitOf } from './stop-limit.ts';
 import { switchedRunnerOf } from './switching.ts';
-import { type Clocks, seenDuring, seenHeld, seenRunning } from './want.ts';
+import { type Clocks, seenDuring, seenRunning, seenStopBlocked } from './want.ts';
 
 type Draft = { -readonly [Field in keyof VmStatus]: VmStatus[Field] };
 
@@ -108,7 +108,7 @@ export function seenWhile(
   found: ObservedVm | undefined,
   { backoff, bootMs }: Clocks & { readonly backoff: BackoffView },
 ): Seen {
-  if (action.type === 'stop' && stopLimitOf(vm, found) === 'held') return seenHeld(vm);
+  if (action.type === 'stop' && stopLimitOf(vm, found) === 'held') return seenStopBlocked(vm);
   const usual = seenDuring(action, vm.name, backoff);
   const waits = usual.phase === 'building' ? found?.buildWaits : undefined;
   const seen: Seen = waits === undefined ? usual : { phase: 'building', reason: 'WaitsForMemory', message: waits };

@@ -12,7 +12,7 @@ import { restoresOutdated, wantedBuild } from '../../model/vm/wanted-build.ts';
 import { TRANSFERRING } from '../../model/volume/volume.ts';
 import type { DriverAction, DriverVm, LastExit, ObservedVm } from '../../ports/driver.ts';
 import { isUnderWay } from '../../ports/live.ts';
-import type { VolumeHold } from '../volumes/start-hold.ts';
+import type { StartBlocker } from '../volumes/start-blocker.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import { hasLostBuild, judgeBuild, judgeGuest, judgeStart, runsBuild, seenUpdating } from './build-trial.ts';
 import { discardedPaths, neededVolumes, placesAreKnown } from './data-places.ts';
@@ -39,7 +39,7 @@ export interface Clocks {
 interface StepContext extends Clocks {
   readonly backoff: BackoffView;
   /** Why the VM must not start with its current volumes. */
-  readonly hold: (vm: Vm) => VolumeHold | undefined;
+  readonly blockerOf: (vm: Vm) => StartBlocker | undefined;
 }
 
 type Managed = NonNullable<ObservedVm['managed']>;
@@ -166,7 +166,7 @@ export function stepToGone(
 }
 
 /** The status of a VM whose stop waits, because a kill would lose the writes that QEMU holds. */
-export function seenHeld({ name }: Vm): Seen {
+export function seenStopBlocked({ name }: Vm): Seen {
   const message = `the guest cannot shut down, because the disk with its volumes is full: free some space on this host, or give up its last writes with \`n3xctl vm stop ${name} --force\``;
   return seen('stopping', IO_ERROR, message);
 }
@@ -175,7 +175,7 @@ function stepToStopped(vm: Vm, observed: ObservedVm | undefined, backoff: Backof
   // The last exit must not affect the next start. A stop clears it and the mounts, even if nothing is running.
   if (observed === undefined || (observed.process ?? observed.lastExit ?? observed.hasMounts) === undefined)
     return { seen: seen('stopped') };
-  if (stopLimitOf(vm, observed) === 'held') return { seen: seenHeld(vm) };
+  if (stopLimitOf(vm, observed) === 'held') return { seen: seenStopBlocked(vm) };
   return step(stopOf(vm.name, vm.uid, stopSecondsOf(vm, observed), observed), vm.name, backoff, nowMs);
 }
 
@@ -335,9 +335,9 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
   if (observed.process === undefined) {
     if (!placesAreKnown(vm, observed))
       return { seen: seen('starting', 'Built', 'waits until the cluster knows where it keeps data') };
-    // Only a VM that is about to start is held back. A running one has its volumes.
-    const held = from.hold(vm);
-    if (held !== undefined) return { seen: seen(held.phase, held.reason, held.message) };
+    // Only a VM that is about to start can be blocked. A running one has its volumes.
+    const blocker = from.blockerOf(vm);
+    if (blocker !== undefined) return { seen: seen(blocker.phase, blocker.reason, blocker.message) };
     const waits = unleased(vm, observed, from.lease);
     if (waits !== undefined) return { seen: waits };
     const start: StartAction = { type: 'start', vm: driverVm(vm, epoch), restarts: vm.restarts };
@@ -375,7 +375,7 @@ export function stepFor(
   observed: ObservedVm | undefined,
   backoff: BackoffView,
   clocks: Clocks,
-  hold: (vm: Vm) => VolumeHold | undefined,
+  blockerOf: (vm: Vm) => StartBlocker | undefined,
 ): Step {
   if (vm.adoptedAt === epoch && observed?.managed === undefined) {
     // The VM's files exist only on this host. A build would replace them with something else.
@@ -393,9 +393,9 @@ export function stepFor(
   if (vm.volumeTransfer !== undefined) return stepForTransfer(vm, observed, backoff, clocks.nowMs);
   // An import or a clone waits for the volumes of a VM that has never started, and must learn why they do not come.
   const isNew = vm.power === 'stopped' && observed === undefined;
-  const held = isNew && (awaitsImages(vm) || vm.clonedFrom !== undefined) ? hold(vm) : undefined;
-  if (held?.phase === 'failed') return { seen: seen('stopped', held.reason, held.message) };
+  const blocker = isNew && (awaitsImages(vm) || vm.clonedFrom !== undefined) ? blockerOf(vm) : undefined;
+  if (blocker?.phase === 'failed') return { seen: seen('stopped', blocker.reason, blocker.message) };
   return vm.power === 'stopped'
     ? stepToStopped(vm, observed, backoff, clocks.nowMs)
-    : stepToRunning(vm, epoch, observed, { backoff, hold, ...clocks });
+    : stepToRunning(vm, epoch, observed, { backoff, blockerOf, ...clocks });
 }

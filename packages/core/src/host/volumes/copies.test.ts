@@ -8,7 +8,7 @@ import type { ObservedCopy, ObservedVolume, VolumeAction } from '../../ports/vol
 import { COPY_ATTEMPTS, type CopyTrouble } from './copies.ts';
 import { reconcileVolumes } from './reconcile.ts';
 import { servedVolume, type VolumeRequest } from './serving.ts';
-import { volumeHold } from './start-hold.ts';
+import { volumeBlocker } from './start-blocker.ts';
 
 const FAILURE = { ok: false, reason: 'SourceUnreachable', message: 'n1 cannot be reached', retriable: true } as const;
 
@@ -84,7 +84,7 @@ class Lab extends JudgedCluster {
 
   hold(hostId: number) {
     const { volumes, copies } = this.disk(hostId);
-    return volumeHold(this.state, this.vm, hostId, { observed: volumes, copies, failure: () => undefined });
+    return volumeBlocker(this.state, this.vm, hostId, { observed: volumes, copies, failure: () => undefined });
   }
 
   /** Whether a host lets another one read. */

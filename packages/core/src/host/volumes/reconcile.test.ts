@@ -4,7 +4,7 @@ import { volumeOf } from '../../machine/volume/volume-of.ts';
 import type { VmSpecInput } from '../../model/vm/vm.ts';
 import type { ObservedCopy, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
 import { reconcileVolumes } from './reconcile.ts';
-import { volumeHold } from './start-hold.ts';
+import { volumeBlocker } from './start-blocker.ts';
 
 const DATA: Partial<VmSpecInput> = { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 100 }] } };
 
@@ -38,7 +38,7 @@ class Disks {
   }
 
   hold(found: ReadonlyMap<string, ObservedVolume> | null = this.found) {
-    return volumeHold(this.cluster.state, this.vm, 1, {
+    return volumeBlocker(this.cluster.state, this.vm, 1, {
       observed: found,
       copies: this.copies,
       failure: () => undefined,

@@ -20,7 +20,7 @@ import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { poolNames } from '../../model/volume/pool.ts';
 import { type HostVolume, madeAt } from '../../model/volume/volume.ts';
 import type { FoundVolumes, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
-import { volumeImageOn } from '../images/start-hold.ts';
+import { volumeImageOn } from '../images/start-blocker.ts';
 import { isBeforeRecovery, isLostOrUnapplied } from '../lost-future.ts';
 import { type ChangeCommand, type ChangeInput, reconcileChanges } from './changes.ts';
 import { type CopyCommand, hasRunWithCopy, hostVolume, isWanted, offer, reconcileCopies } from './copies.ts';

@@ -5,7 +5,7 @@ import { TRANSFERRING, type VmVolume, type VolumeTransfer } from '../../model/vo
 import type { ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
 import type { ActionFailure } from '../attempts.ts';
 import { type CopyInput, copyToAccept, hostVolume } from './copies.ts';
-import { volumeProblem } from './start-hold.ts';
+import { volumeProblem } from './start-blocker.ts';
 
 /** Input of a reconciliation. */
 export interface TransferInput extends CopyInput {

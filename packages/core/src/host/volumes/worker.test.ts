@@ -3,7 +3,7 @@ import t from 'tap';
 import type { Command } from '../../machine/command.ts';
 import { DataCluster, XFS } from '../../machine/snapshot/test-cluster.ts';
 import type { FoundVolumes, VolumeAction } from '../../ports/volumes.ts';
-import { volumeHold } from './start-hold.ts';
+import { volumeBlocker } from './start-blocker.ts';
 import { VolumeWorker } from './worker.ts';
 
 const FAILED = { failed: [{ pool: 'default', message: 'not mounted' }] };
@@ -63,7 +63,7 @@ t.test('the host reports a failed pool with its first time, and new facts when i
   t.match(facts(5), [{ failure: { message: 'EIO' } }], 'a restart of n3xd does not hide it');
   look(FAILED);
   t.same(facts(5), [{ ...atStart, failure: { message: 'not mounted', sinceMs: lab.wallMs } }]);
-  t.match(volumeHold(lab.state, lab.db, 1, worker), { reason: 'VolumeMissing', message: /has failed: not mounted/ });
+  t.match(volumeBlocker(lab.state, lab.db, 1, worker), { reason: 'VolumeMissing', message: /has failed: not mounted/ });
   const measured = [{ name: 'default', sizeMib: 1000, can: XFS }];
   look({ measured });
   t.same(facts(5), measured);
@@ -81,7 +81,7 @@ t.test('a volume whose image is there does not count as missing, even if it cann
   t.same(missing([lab.uid(0)]), [false, true]);
   t.same(missing([lab.uid(0), lab.uid(1)]), [false, false]);
   t.match(
-    volumeHold(lab.state, lab.db, 1, worker)?.message,
+    volumeBlocker(lab.state, lab.db, 1, worker)?.message,
     /is in the pool default of n1, but its stamp.json is gone/,
   );
 });

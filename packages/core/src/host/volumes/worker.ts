@@ -21,7 +21,7 @@ import type { CopyTrouble } from './copies.ts';
 import { type HostDisks, inUseProblem } from './guest-volumes.ts';
 import { trueImage } from './pool-moves.ts';
 import { reconcileVolumes } from './reconcile.ts';
-import type { VolumeView } from './start-hold.ts';
+import type { VolumeView } from './start-blocker.ts';
 
 /**
  * Shortest time in ms between two reports of a volume's disk usage, and the smallest change as a fraction of its size.

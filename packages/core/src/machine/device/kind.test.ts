@@ -1,6 +1,6 @@
 import t from 'tap';
 import { hideNames } from '../../access/hidden-names.ts';
-import { deviceHold, deviceReleases } from '../../host/vm/devices.ts';
+import { deviceBlocker, deviceReleases } from '../../host/vm/devices.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import { schedule } from '../../scheduler/schedule.ts';
 import { planRestore, testSpec } from '../backup/draft.ts';
@@ -97,10 +97,10 @@ t.test('one apply hands a device on, and the host holds the second VM back', asy
     steps: [{ type: 'vmUpdate' as const, name, spec, rebuild: false }],
   }));
   lab.apply({ type: 'collectionApply', name: 'all', request: 1, base: baseOf(lab.state, 'all', items), items });
-  const holds = () => [...lab.state.vms()].flatMap((vm) => deviceHold(lab.state, vm, 1)?.message ?? []);
-  t.same(holds(), ['device gpu is still in use by a']);
+  const blockers = () => [...lab.state.vms()].flatMap((vm) => deviceBlocker(lab.state, vm, 1)?.message ?? []);
+  t.same(blockers(), ['device gpu is still in use by a']);
   for (const command of releases(lab)) lab.apply(command);
-  t.same(holds(), []);
+  t.same(blockers(), []);
 });
 
 t.test('wrong mappings, grants and specs are refused', async (t) => {

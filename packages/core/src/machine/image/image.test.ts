@@ -2,7 +2,7 @@ import t from 'tap';
 import { contentNeeds, specNeeds } from '../../access/needs.ts';
 import { assert } from '../../base/assert.ts';
 import { ImageControl } from '../../control/images.ts';
-import { cdromsOn, imageHold, volumeImageOn } from '../../host/images/start-hold.ts';
+import { cdromsOn, imageBlocker, volumeImageOn } from '../../host/images/start-blocker.ts';
 import { imageSourceSchema } from '../../model/image/image.ts';
 import { approvedSchema } from '../../model/project/project.ts';
 import { type VmSpec, vmSpecSchema, vmVolumes } from '../../model/vm/vm.ts';
@@ -84,9 +84,9 @@ t.test('the first use of the catalogue adds an image, and a VM says when that ha
   for (const id of [1, 2, 3, 4]) lab.offline.add(id);
   t.equal(said(lab.create('db', specOf('ubuntu/24.04'))), 'ok');
   lab.assign('db', 4);
-  t.match(imageHold(lab.state, lab.db, 4), { phase: 'building', reason: 'WaitingForImage' });
+  t.match(imageBlocker(lab.state, lab.db, 4), { phase: 'building', reason: 'WaitingForImage' });
   lab.settle();
-  t.match(imageHold(lab.state, lab.db, 4), {
+  t.match(imageBlocker(lab.state, lab.db, 4), {
     phase: 'failed',
     message: /no route.*image create ubuntu-24-04 ubuntu\/24.04/,
   });
@@ -132,7 +132,7 @@ t.test('images that do not suit are refused', async (t) => {
   t.match(said(lab.create('db', specOf('base', 100, ['base']))), /a CD-ROM needs an ISO/);
   lab.pool(1, { mirror: 'rbd' });
   lab.create('db', specOf('base'));
-  t.notMatch(imageHold(lab.state, lab.db, 1)?.message ?? '', /is mirrored/);
+  t.notMatch(imageBlocker(lab.state, lab.db, 1)?.message ?? '', /is mirrored/);
   for (const id of [2, 3, 4]) lab.pool(id, { mirror: 'rbd' });
   t.equal(said(lab.create('other', specOf('base'))), 'ok');
 });
@@ -163,7 +163,7 @@ t.test('a VM needs its image only until its volume exists, unless it is disposab
   t.equal(update(lab, { ...specOf('base'), vcpu: 3 }), 'ok');
   t.match(update(lab, specOf('base', 100, ['cd'])), /image cd does not exist/);
   t.equal(said(lab.apply({ type: 'vmRollback', name: 'db', to: 1 })), 'ok');
-  t.strictSame([cdromsOn(lab.state, lab.db, 4), imageHold(lab.state, lab.db, 4)], [[null], undefined]);
+  t.strictSame([cdromsOn(lab.state, lab.db, 4), imageBlocker(lab.state, lab.db, 4)], [[null], undefined]);
 });
 
 t.test('a restore needs no image, and leaves a missing CD-ROM out', async (t) => {

@@ -1,7 +1,7 @@
 /** The first content of mirrors, and their snapshots. */
 import t from 'tap';
 import { openingToRead } from '../../host/mirrors/content-step.ts';
-import { mirrorHold } from '../../host/mirrors/start-hold.ts';
+import { mirrorBlocker } from '../../host/mirrors/start-blocker.ts';
 import { canTakeOver, type MirrorEngine } from '../../model/mirror/mirror.ts';
 import { inPlaceProblem } from '../backup/in-place.ts';
 import { sampleFacts } from '../sample.ts';
@@ -110,7 +110,7 @@ await t.test('a snapshot has the whole DRBD device, and a clone waits for it on 
   t.equal([...lab.state.table('snapshot').all()][0]?.parts[0]?.sizeMib, 302);
   turn(lab, '');
   t.not(lab.mirror('twin').name, lab.mirror().name);
-  t.equal(mirrorHold(lab.state, there(lab.state.vm('twin')), 1, new Map())?.reason, 'RestoringVolumes');
+  t.equal(mirrorBlocker(lab.state, there(lab.state.vm('twin')), 1, new Map())?.reason, 'RestoringVolumes');
   const changes = { snapshotSeconds: 60 };
   t.match(said(lab.apply({ type: 'volumeSet', uid: there(lab.volumes()[0]).uid, changes })), /schedule backups/);
 });

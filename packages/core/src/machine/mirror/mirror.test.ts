@@ -1,7 +1,7 @@
 /** The rules of mirrors that the simulation does not reach: pairing, removed hosts, room, and refusals. */
 import fc from 'fast-check';
 import t from 'tap';
-import { mirrorHold } from '../../host/mirrors/start-hold.ts';
+import { mirrorBlocker } from '../../host/mirrors/start-blocker.ts';
 import type { CommandResult } from '../command-result.ts';
 import { firstDifference } from '../invariants.ts';
 import { ClusterState } from '../state/state.ts';
@@ -25,7 +25,7 @@ await t.test('volumes of a VM share a peer, and peers have room', async (t) => {
 await t.test('a VM without a peer says so, and does not start', async (t) => {
   const lab = new MirrorLab([1000, 200, 0]);
   lab.paired();
-  t.match(mirrorHold(lab.state, there(lab.state.vm('db')), 1, new Map()), {
+  t.match(mirrorBlocker(lab.state, there(lab.state.vm('db')), 1, new Map()), {
     reason: 'NoMirrorPeer',
     message: 'a second host must be up and have 300M free in a DRBD pool default',
   });

@@ -15,7 +15,7 @@ import { aboutVm, hostNameOf } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { assign, unfit } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
-import { setHold, sparesSets } from '../set/spare.ts';
+import { spareBlocker, sparesSets } from '../set/spare.ts';
 import type { Loads } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -93,8 +93,8 @@ function sourceRefusal(
   if (together !== undefined) return undefined;
   const full = drainRefusal(state, vm, source, cause);
   if (full !== undefined) return full;
-  const hold = sparesSets(cause) ? setHold(state, [vm]) : undefined;
-  return hold === undefined ? undefined : refused(vm, `waits: ${hold.message}`);
+  const blocker = sparesSets(cause) ? spareBlocker(state, [vm]) : undefined;
+  return blocker === undefined ? undefined : refused(vm, `waits: ${blocker.message}`);
 }
 
 /** Why the move cannot do without a target. Only a stopped VM without volumes to copy needs none. */
@@ -238,7 +238,7 @@ export function applyVmMoveBuilt(tx: Transaction, command: MoveCommand<'vmMoveBu
   }
   // Another member may have failed during the build. Members whose targets still build count as available:
   // this check runs for each of them later.
-  const lacks = sparesSets(move.cause) ? setHold(tx.state, [vm], () => false) : undefined;
+  const lacks = sparesSets(move.cause) ? spareBlocker(tx.state, [vm], () => false) : undefined;
   // The move may have begun before the cluster knew of places.
   const bound = vm.dataPlaces && boundText(vm);
   const against =

@@ -3,7 +3,7 @@ import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
 import { hostZone } from '../../model/host/host.ts';
 import type { Vm } from '../../model/vm/vm.ts';
-import { setHold, sparesSets } from '../set/spare.ts';
+import { spareBlocker, sparesSets } from '../set/spare.ts';
 import { type Loads, withoutVms, withVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -64,9 +64,9 @@ export function applyVmMoveTogether(
     const message = `${group.length} VMs wait: ${before} of host ${source.name} are on their way already, and ${most} may be`;
     return no(ERROR_CODES.refused, message, { host: source.name });
   }
-  const hold = sparesSets(cause) ? setHold(tx.state, group) : undefined;
-  if (hold !== undefined)
-    return no(ERROR_CODES.refused, `${group.length} VMs wait: ${hold.message}`, { set: hold.set });
+  const blocker = sparesSets(cause) ? spareBlocker(tx.state, group) : undefined;
+  if (blocker !== undefined)
+    return no(ERROR_CODES.refused, `${group.length} VMs wait: ${blocker.message}`, { set: blocker.set });
   const judge = loadsBeside(tx.state, tx.state.indexes, group, sourceId, targetId);
   for (const move of moves) {
     const verdict = beginMove(tx, { ...move, cause, targetId, way, mibPerSecond }, { judge });

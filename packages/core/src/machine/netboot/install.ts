@@ -32,7 +32,7 @@ export function installOfPeer(state: ClusterState, peerId: string): Install | un
 }
 
 /** Why the installer may not write yet, although its system is built. A netboot host would have nothing to boot. */
-export function installHold(state: ClusterState, { layout, built, step }: Install): string | undefined {
+export function installBlocker(state: ClusterState, { layout, built, step }: Install): string | undefined {
   return step === 'ready' && layout.netboots && built !== undefined ? whyNotServed(state, built.toplevel) : undefined;
 }
 
@@ -147,8 +147,8 @@ function allowWriting(
   { id, secretHash }: InstallReport & { step: 'writing' },
 ): Verdict {
   const { name, role, peerId, step } = install;
-  const hold = step === 'ready' || step === 'writing' ? installHold(tx.state, install) : `its step is ${step}`;
-  if (hold !== undefined) return no(ERROR_CODES.refused, `the install of ${name} may not write: ${hold}`);
+  const blocker = step === 'ready' || step === 'writing' ? installBlocker(tx.state, install) : `its step is ${step}`;
+  if (blocker !== undefined) return no(ERROR_CODES.refused, `the install of ${name} may not write: ${blocker}`);
   if (unusedTokens(tx.state, install).length >= TOKENS_MAX)
     return fail(tx, install, `its installer has missed ${TOKENS_MAX} answers: check its network`);
   const verdict = applyTokenCreate(tx, { type: 'tokenCreate', id, secretHash, role, expiresAtMs: tx.atMs + TOKEN_MS });

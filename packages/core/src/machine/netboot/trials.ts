@@ -33,7 +33,7 @@ export function whyUnbootable(state: ClusterState, { netboot }: Host): string | 
 }
 
 /** Why a host must wait for its turn because of netboot, in one line; undefined when it need not. */
-export function netbootHold(state: ClusterState, rollout: Rollout, host: Host): string | undefined {
+export function netbootBlocker(state: ClusterState, rollout: Rollout, host: Host): string | undefined {
   if (host.netboot === undefined && !isBootServer(host)) return undefined;
   const away = holdingUp(state, rollout).flatMap((one) => (isTaken(one) && state.host(one.hostId)) || []);
   const other = away.find((one) => (host.netboot === undefined ? one.netboot !== undefined : isBootServer(one)));

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { roomHold } from '../../host/vm/room-hold.ts';
+import { roomBlocker } from '../../host/vm/room-blocker.ts';
 import { type Vm, type VmSpecInput, type VmStatus, vmResources } from '../../model/vm/vm.ts';
 import { relocate } from '../../scheduler/relocation.ts';
 import { schedule } from '../../scheduler/schedule.ts';
@@ -80,7 +80,7 @@ t.test('a VM holds its room until its host has confirmed the stop, and gets it b
   t.same([lab.usedG, lab.state.load(1).vcpu], [0, 0]);
   t.equal(lab.state.indexes.projectUse('default').used.memoryMib, 10 * G, 'its quota still counts it');
   t.equal(lab.start('db'), 'ok');
-  t.same([lab.usedG, roomHold(lab.state, lab.db, 1)], [10, undefined]);
+  t.same([lab.usedG, roomBlocker(lab.state, lab.db, 1)], [10, undefined]);
 });
 
 t.test('a start without room says what is in the way, and each way out works', async (t) => {
@@ -101,9 +101,9 @@ t.test('a start without room says what is in the way, and each way out works', a
   const swapped = crowded();
   swapped.run({ type: 'vmSetPower', name: 'web', power: 'stopped' });
   t.equal(swapped.start('db'), 'ok', 'web is still shutting down');
-  t.equal(roomHold(swapped.state, swapped.db, 1)?.message, 'waits until other VMs have made room on n1');
+  t.equal(roomBlocker(swapped.state, swapped.db, 1)?.message, 'waits until other VMs have made room on n1');
   swapped.report('web', { phase: 'stopped' });
-  t.same([swapped.usedG, roomHold(swapped.state, swapped.db, 1)], [10, undefined]);
+  t.same([swapped.usedG, roomBlocker(swapped.state, swapped.db, 1)], [10, undefined]);
 });
 
 t.test('a collection starts a VM without room, which then waits and says why', async (t) => {
@@ -113,9 +113,9 @@ t.test('a collection starts a VM without room, which then waits and says why', a
   const steps = [{ type: 'vmSetPower', name: 'db', power: 'running' } as const];
   const items = [{ kind: 'vm' as const, name: 'db', owns: true, steps }];
   lab.run({ type: 'collectionApply', name: 'home', request: 1, base: baseOf(lab.state, 'home', items), items });
-  t.match(roomHold(lab.state, lab.db, 1)?.message, /^needs 10G of memory, and n1 has 4G/);
+  t.match(roomBlocker(lab.state, lab.db, 1)?.message, /^needs 10G of memory, and n1 has 4G/);
   lab.off('web');
-  t.equal(roomHold(lab.state, lab.db, 1), undefined);
+  t.equal(roomBlocker(lab.state, lab.db, 1), undefined);
 });
 
 t.test('a VM without data starts on another host, but a start costs no disposable disk', async (t) => {
@@ -153,7 +153,7 @@ t.test('a guest that has powered itself off holds nothing either', async (t) => 
   t.match(lab.start('db'), /cannot start/);
   t.match(said(lab.apply({ type: 'vmRestart', name: 'db' })), /cannot start/);
   t.equal(lab.change('db', { vcpu: 2 }), 'ok');
-  t.equal(roomHold(lab.state, lab.db, 1)?.reason, 'NoRoom', 'an update starts it, but only with room');
+  t.equal(roomBlocker(lab.state, lab.db, 1)?.reason, 'NoRoom', 'an update starts it, but only with room');
 });
 
 t.test('a restart, an update and the rollback of a running VM keep the room', async (t) => {

@@ -1,4 +1,4 @@
-/** The rollouts of follows. Their follow starts them, and holds their hosts while it is paused or its window is closed. */
+/** The rollouts of follows. Their follow starts them, and blocks their hosts while it is paused or its window is closed. */
 import { type Changing, goesBack, isChanging, UNATTENDED_SINCE } from '../../model/follow/follow.ts';
 import { isWithin } from '../../model/follow/window.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';
@@ -32,10 +32,10 @@ export function isWindowOpen({ settings, change }: Changing, atMs?: number): boo
 }
 
 /**
- * Why the follow of a rollout holds a host, in one line; undefined when it does not. The window holds neither the way back
- * nor a host that has begun to drain. A pause holds both, but not a rollback that a user has asked for.
+ * Why the follow of a rollout blocks a host, in one line; undefined when it does not. The window blocks neither the way back
+ * nor a host that has begun to drain. A pause blocks both, but not a rollback that a user has asked for.
  */
-export function followHold(
+export function followBlocker(
   state: ClusterState,
   rollout: Rollout,
   one: RolloutHost | undefined,

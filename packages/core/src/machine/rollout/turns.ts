@@ -8,13 +8,13 @@ import { type Rollout, shareOf } from '../../model/rollout/rollout.ts';
 import { isTaken, type RolloutHost } from '../../model/rollout/rollout-host.ts';
 import { inForce } from '../in-force.ts';
 import { whyNoSlot } from '../lock/slots.ts';
-import { netbootHold } from '../netboot/trials.ts';
+import { netbootBlocker } from '../netboot/trials.ts';
 import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
 import { BUILDERS_MAX, busyServer, isServer } from './fleet.ts';
-import { followHold } from './followed.ts';
+import { followBlocker } from './followed.ts';
 import { holdingUp, hostOf, hostsOf, listed, newFailuresOf, whyNeeded, whyOnlyVoter } from './guard.ts';
-import { isSettling, rebootHold, whoIsNotReady } from './vms.ts';
+import { isSettling, rebootBlocker, whoIsNotReady } from './vms.ts';
 
 /** What the state does not say about the present. */
 export interface Present {
@@ -83,12 +83,15 @@ function whyNotThisOne(state: ClusterState, rollout: Rollout, host: Host, now: P
   if (locked !== undefined) return locked;
   if (!host.reachable || now.lost.includes(host.id)) return `${host.name} is unreachable`;
   const one = hostOf(state, rollout, host.id);
-  const followed = followHold(state, rollout, one, now.atMs);
+  const followed = followBlocker(state, rollout, one, now.atMs);
   if (followed !== undefined) return followed;
   // With a drain, the sets are asked for each move, and again before the reboot.
-  const hold = one !== undefined && rollout.spec.drainSeconds === 0 ? rebootHold(state, one, host) : undefined;
+  const blocker = one !== undefined && rollout.spec.drainSeconds === 0 ? rebootBlocker(state, one, host) : undefined;
   return (
-    whyNeeded(state, host, now.lost) ?? whyOnlyVoter(state, host) ?? netbootHold(state, rollout, host) ?? hold?.message
+    whyNeeded(state, host, now.lost) ??
+    whyOnlyVoter(state, host) ??
+    netbootBlocker(state, rollout, host) ??
+    blocker?.message
   );
 }
 
@@ -110,7 +113,7 @@ export function whyNotSwitch(
 ): string | undefined {
   if (!inForce(state, 6)) return whyNeeded(state, host, lost);
   if (rollout.state === 'paused') return 'the rollout is paused';
-  const wrong = followHold(state, rollout, one) ?? whatIsWrong(state, rollout);
+  const wrong = followBlocker(state, rollout, one) ?? whatIsWrong(state, rollout);
   if (wrong !== undefined) return wrong;
   const { drain, name } = host;
   if (drain === undefined)
@@ -120,8 +123,8 @@ export function whyNotSwitch(
   return (
     whyNeeded(state, host, lost) ??
     whyOnlyVoter(state, host) ??
-    netbootHold(state, rollout, host) ??
-    rebootHold(state, one, host)?.message
+    netbootBlocker(state, rollout, host) ??
+    rebootBlocker(state, one, host)?.message
   );
 }
 

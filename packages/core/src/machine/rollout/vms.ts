@@ -8,7 +8,7 @@ import { hasNewSystem, isThrough, ROLLOUT_VMS_MAX, type RolloutHost } from '../.
 import { isHalted, type Vm } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import { isAvailable } from '../set/progress.ts';
-import { isServing, type SetHold, setHold } from '../set/spare.ts';
+import { isServing, type SpareBlocker, spareBlocker } from '../set/spare.ts';
 import type { ClusterState } from '../state/state.ts';
 import { hasOtherMembers, hostOf, listed } from './guard.ts';
 
@@ -64,9 +64,9 @@ export function isSettling(one: RolloutHost): boolean {
 }
 
 /** Why the host may not reboot with the VMs that it has now; undefined when it may. */
-export function rebootHold(state: ClusterState, one: RolloutHost, host: Host): SetHold | undefined {
+export function rebootBlocker(state: ClusterState, one: RolloutHost, host: Host): SpareBlocker | undefined {
   if (one.way !== 'reboot' || !hasOtherMembers(state, host)) return undefined;
   // Its own VMs still count once it has its turn, because it asks again after its hook.
-  const hold = setHold(state, [...state.vmsOnHost(host.id)], undefined, isAvailable);
-  return one.mayStop === true && hold?.improves === false ? undefined : hold;
+  const blocker = spareBlocker(state, [...state.vmsOnHost(host.id)], undefined, isAvailable);
+  return one.mayStop === true && blocker?.improves === false ? undefined : blocker;
 }

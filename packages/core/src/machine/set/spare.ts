@@ -13,7 +13,7 @@ import { effectivePhase } from '../vm/effective.ts';
 import { isAvailable } from './progress.ts';
 
 /** Why a set cannot spare members now. */
-export interface SetHold {
+export interface SpareBlocker {
   readonly set: string;
   /** One line that names the set, and the members that it lacks. */
   readonly message: string;
@@ -52,7 +52,7 @@ function setOf(state: ClusterState, vm: Vm): VmSet | undefined {
     : undefined;
 }
 
-function holdOf(state: ClusterState, set: VmSet, going: readonly string[], isDue: (vm: Vm) => boolean) {
+function blockerOf(state: ClusterState, set: VmSet, going: readonly string[], isDue: (vm: Vm) => boolean) {
   const lacking: string[] = [];
   let coming = 0;
   for (let ordinal = 0; ordinal < set.replicas; ordinal++) {
@@ -79,12 +79,12 @@ function holdOf(state: ClusterState, set: VmSet, going: readonly string[], isDue
  * whether another member counts as unavailable although it is ready, by default because its move has begun.
  * `isUp`: whether one of `vms` is ready.
  */
-export function setHold(
+export function spareBlocker(
   state: ClusterState,
   vms: readonly Vm[],
   isDue: (vm: Vm) => boolean = ({ moving }) => moving !== undefined,
   isUp = isServing,
-): SetHold | undefined {
+): SpareBlocker | undefined {
   if (!inForce(state, 6)) return undefined;
   const going = new Map<VmSet, string[]>();
   for (const vm of vms) {
@@ -93,6 +93,6 @@ export function setHold(
   }
   // The text is stored, so it must not depend on the order of an index.
   const sets = [...going].sort(([a], [b]) => (a.name < b.name ? -1 : 1));
-  const holds = sets.flatMap(([set, names]) => holdOf(state, set, names.sort(), isDue) ?? []);
-  return holds.find(({ isStuck }) => isStuck) ?? holds[0];
+  const blockers = sets.flatMap(([set, names]) => blockerOf(state, set, names.sort(), isDue) ?? []);
+  return blockers.find(({ isStuck }) => isStuck) ?? blockers[0];
 }

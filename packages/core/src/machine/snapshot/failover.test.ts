@@ -2,7 +2,7 @@
 import t from 'tap';
 import { planPlacement } from '../../control/placement.ts';
 import { REPLICA_HOST_GRACE_MS } from '../../control/replica-hosts.ts';
-import { volumeHold } from '../../host/volumes/start-hold.ts';
+import { volumeBlocker } from '../../host/volumes/start-blocker.ts';
 import { schedule } from '../../scheduler/schedule.ts';
 import { newestReplica } from './replicas.ts';
 import { DataCluster, said } from './test-cluster.ts';
@@ -231,17 +231,17 @@ function fetching(): DataCluster {
 
 t.test('a VM says that it cannot be restored for as long as no host can supply its replica', async (t) => {
   const lab = fetching();
-  const hold = () =>
-    volumeHold(lab.state, lab.db, 3, { observed: new Map(), copies: new Map(), failure: () => undefined });
+  const blocker = () =>
+    volumeBlocker(lab.state, lab.db, 3, { observed: new Map(), copies: new Map(), failure: () => undefined });
   const failed = { phase: 'failed', reason: 'RestoreFailed', message: /is only on n1, n2: bring.*recreate-volumes db/ };
-  t.equal(hold()?.reason, 'RestoringVolumes');
+  t.equal(blocker()?.reason, 'RestoringVolumes');
   lab.reach(2, false);
-  t.match(hold(), failed);
+  t.match(blocker(), failed);
   lab.reach(2, true);
-  t.equal(hold()?.reason, 'RestoringVolumes');
+  t.equal(blocker()?.reason, 'RestoringVolumes');
   lab.run({ type: 'hostRemove', name: 'n2', force: true });
   lab.run({ type: 'hostRemoved', hostId: 2 });
-  t.match(hold(), failed);
+  t.match(blocker(), failed);
   lab.stop();
   t.equal(said(lab.apply({ type: 'volumeRecreate', name: 'db' })), 'ok', 'the way out works');
 });

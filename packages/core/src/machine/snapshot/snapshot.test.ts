@@ -1,8 +1,8 @@
 /** Snapshots that users take, restore and delete, and those of a schedule. */
 import t from 'tap';
-import { reconcileSnapshots, snapshotHold } from '../../host/snapshots/reconcile.ts';
+import { reconcileSnapshots, snapshotBlocker } from '../../host/snapshots/reconcile.ts';
 import { reconcileChanges } from '../../host/volumes/changes.ts';
-import { volumeHold } from '../../host/volumes/start-hold.ts';
+import { volumeBlocker } from '../../host/volumes/start-blocker.ts';
 import { moveSnapshotStep } from './before-move.ts';
 import { snapshotProblem } from './request.ts';
 import { DataCluster, said } from './test-cluster.ts';
@@ -13,9 +13,9 @@ const only = (lab: DataCluster): string => lab.all('user')[0]?.id ?? '';
 t.test('a snapshot is taken once, and its VM does not start before that', async (t) => {
   const lab = new DataCluster();
   lab.must(lab.apply({ type: 'vmSnapshot', name: 'db', as: 'before' }));
-  t.equal(snapshotHold(lab.state, lab.db, 1)?.reason, 'TakingSnapshot');
+  t.equal(snapshotBlocker(lab.state, lab.db, 1)?.reason, 'TakingSnapshot');
   lab.settle();
-  t.equal(snapshotHold(lab.state, lab.db, 1), undefined);
+  t.equal(snapshotBlocker(lab.state, lab.db, 1), undefined);
   t.match(lab.actions, [{ type: 'take', vm: 'db', volumes: [{ name: 'data' }, { name: 'log' }] }]);
   t.equal(lab.actions.length, 1);
   t.match(lab.all(), [{ name: 'before', holders: [{ host: 'n1' }] }]);
@@ -88,10 +88,10 @@ t.test('a restore needs a stopped VM, overwrites nothing, and keeps the other sn
   t.match(said(lab.apply({ type: 'vmRestore', name: 'db', snapshot })), /does not have volume log/);
   lab.must(lab.apply({ type: 'volumeRestore', uid: old, snapshot }));
   const view = { observed: lab.volumes.get(1) ?? null, copies: new Map(), failure: () => undefined };
-  t.equal(volumeHold(lab.state, lab.db, 1, view)?.reason, 'RestoringVolumes');
+  t.equal(volumeBlocker(lab.state, lab.db, 1, view)?.reason, 'RestoringVolumes');
   t.match(said(lab.apply({ type: 'snapshotDelete', id: snapshot })), /is being restored from it/);
   lab.settle();
-  t.equal(volumeHold(lab.state, lab.db, 1, view), undefined);
+  t.equal(volumeBlocker(lab.state, lab.db, 1, view), undefined);
   t.same([...(lab.volumes.get(1)?.keys() ?? [])], [old, log, lab.uid()]);
   t.match(lab.state.table('volume').get(old), { replaced: { by: 'restore', snapshot } });
   lab.run({ type: 'volumeDelete', uid: old });

@@ -182,7 +182,7 @@ export function checkVms(state: ClusterState, found: string[]): void {
 }
 
 /** Checks that the target counts the room reserved for a move that has just begun. */
-function checkHold(state: ClusterState, vm: Vm, targetId: number, found: string[]): void {
+function checkReservedRoom(state: ClusterState, vm: Vm, targetId: number, found: string[]): void {
   const counted = new Occupancy('host');
   for (const other of [...state.vmsOnHost(targetId), ...state.vmsMovingTo(targetId)]) counted.add(other);
   const right = counted.summary();
@@ -194,7 +194,7 @@ function checkHold(state: ClusterState, vm: Vm, targetId: number, found: string[
 /** Checks a move that has just begun, except for whether the VM fits on its target. */
 function checkMove(state: ClusterState, vm: Vm, found: string[]): void {
   const targetId = moveTargetId(vm);
-  if (targetId !== undefined) checkHold(state, vm, targetId, found);
+  if (targetId !== undefined) checkReservedRoom(state, vm, targetId, found);
   const source = state.host(vm.assignment?.hostId);
   const cause = moveOf(vm)?.cause;
   if (source === undefined || (cause !== 'drain' && cause !== 'evacuate')) return;

@@ -8,19 +8,25 @@ import { poolEngine } from '../../model/mirror/mirror.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
 import type { ObservedMirror } from '../../ports/mirrors.ts';
-import { originHold, type VolumeHold } from '../volumes/start-hold.ts';
+import { originBlocker, type StartBlocker } from '../volumes/start-blocker.ts';
 import { assignedEpoch, isRecorded } from './step.ts';
 
 type Observed = ReadonlyMap<string, ObservedMirror> | undefined;
 
-function waits(message: string): VolumeHold {
+function waits(message: string): StartBlocker {
   return { phase: 'building', reason: 'WaitsForMirror', message };
 }
 
-function holdOf(state: ClusterState, vm: Vm, host: Host, volume: VmVolume, observed: Observed): VolumeHold | undefined {
+function blockerOf(
+  state: ClusterState,
+  vm: Vm,
+  host: Host,
+  volume: VmVolume,
+  observed: Observed,
+): StartBlocker | undefined {
   const { name, pool, mirror: link } = volume;
   if (!isForMirror(state, volume)) return undefined;
-  const restoring = originHold(state, vm, volume);
+  const restoring = originBlocker(state, vm, volume);
   if (restoring?.phase === 'failed') return restoring;
   if (link === undefined) {
     const pairing = poolEngine(host, pool) === 'drbd' ? choosePairing(state, volume, vm, host) : {};
@@ -47,12 +53,17 @@ function holdOf(state: ClusterState, vm: Vm, host: Host, volume: VmVolume, obser
 }
 
 /** Why the VM must not start yet. It starts once each mirror is open for its epoch, and the log knows that. */
-export function mirrorHold(state: ClusterState, vm: Vm, hostId: number, observed: Observed): VolumeHold | undefined {
+export function mirrorBlocker(
+  state: ClusterState,
+  vm: Vm,
+  hostId: number,
+  observed: Observed,
+): StartBlocker | undefined {
   const host = state.host(hostId);
   if (host === undefined) return undefined;
   for (const volume of vmVolumes(vm)) {
-    const hold = holdOf(state, vm, host, volume, observed);
-    if (hold !== undefined) return hold;
+    const blocker = blockerOf(state, vm, host, volume, observed);
+    if (blocker !== undefined) return blocker;
   }
   return undefined;
 }

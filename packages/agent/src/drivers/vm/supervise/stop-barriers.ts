@@ -1,17 +1,17 @@
 /**
  * Keeps systemd from stopping a VM's unit while the host shuts down. systemd stops all units in parallel, unless they are ordered.
- * A hold is a unit without a process, which is ordered between the VM's unit and n3xd's. So the VM stops only after n3xd has ended
- * the hold, or has ended itself. A hold affects no other stop.
+ * A barrier is a unit without a process, which is ordered between the VM's unit and n3xd's. So the VM stops only after n3xd has ended
+ * the barrier, or has ended itself. A barrier affects no other stop.
  */
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { Exec } from '../../../base/exec.ts';
 import { namesIn } from '../../../base/files.ts';
 
 const CALL_TIMEOUT_MS = 30_000;
-const HOLD = /^n3x-hold-(.+)\.service$/;
+const BARRIER = /^n3x-hold-(.+)\.service$/;
 
-/** The holds of one host. */
-export class UnitHolds {
+/** The barriers of one host. */
+export class StopBarriers {
   readonly #exec: Exec;
   readonly #journal: JournalPort;
   readonly #transientUnits: string;
@@ -25,7 +25,7 @@ export class UnitHolds {
     this.#transientUnits = transientUnits;
   }
 
-  /** Holds exactly these VMs, also if an earlier n3xd has held others. Never rejects: a failure is logged. */
+  /** Gives exactly these VMs a barrier, and removes those of an earlier n3xd. Never rejects: a failure is logged. */
   set(names: readonly string[]): Promise<void> {
     this.#wanted = names;
     this.#last = this.#last
@@ -35,27 +35,34 @@ export class UnitHolds {
   }
 
   async #converge(): Promise<void> {
-    const held = (await namesIn(this.#transientUnits)).flatMap((unit) => HOLD.exec(unit)?.[1] ?? []);
+    const present = (await namesIn(this.#transientUnits)).flatMap((unit) => BARRIER.exec(unit)?.[1] ?? []);
     const wanted = this.#wanted;
-    for (const name of held) {
-      // During a shutdown, the hold's stop job exists already, and waits for n3xd.
+    for (const name of present) {
+      // During a shutdown, the barrier's stop job exists already, and waits for n3xd.
       if (!wanted.includes(name))
-        await this.#run(name, ['systemctl', 'stop', '--job-mode=ignore-dependencies', holdOf(name)]);
+        await this.#run(name, ['systemctl', 'stop', '--job-mode=ignore-dependencies', barrierOf(name)]);
     }
-    for (const name of wanted) if (!held.includes(name)) await this.#hold(name);
+    for (const name of wanted) if (!present.includes(name)) await this.#create(name);
   }
 
-  async #hold(name: string): Promise<void> {
+  async #create(name: string): Promise<void> {
     await this.#run(name, [
-      ...(['systemd-run', '--quiet', '--collect', '--no-ask-password', '--no-block', '--remain-after-exit'] as const),
-      `--unit=${holdOf(name)}`,
+      'systemd-run',
+      '--quiet',
+      '--collect',
+      '--no-ask-password',
+      '--no-block',
+      '--remain-after-exit',
+      `--unit=${barrierOf(name)}`,
       `--description=n3x: VM ${name} shuts down after the VMs that start after it`,
       `--property=After=microvm@${name}.service`,
       '--property=Before=n3xd.service',
-      ...['/bin/sh', '-c', ':'],
+      '/bin/sh',
+      '-c',
+      ':',
     ]);
-    // The order also applies to starts: the hold would wait for a guest that has yet to notify systemd, and a new n3xd for the hold.
-    await this.#run(name, ['systemctl', 'start', '--no-block', '--job-mode=ignore-dependencies', holdOf(name)]);
+    // The order also applies to starts: the barrier would wait for a guest that has yet to notify systemd, and a new n3xd for the barrier.
+    await this.#run(name, ['systemctl', 'start', '--no-block', '--job-mode=ignore-dependencies', barrierOf(name)]);
   }
 
   async #run(vm: string, argv: Parameters<Exec>[0]): Promise<void> {
@@ -64,6 +71,6 @@ export class UnitHolds {
   }
 }
 
-function holdOf(name: string): string {
+function barrierOf(name: string): string {
   return `n3x-hold-${name}.service`;
 }

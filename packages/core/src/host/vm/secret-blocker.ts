@@ -1,9 +1,9 @@
-/** Holds a VM back until its host can read its secrets. */
+/** Blocks the start of a VM until its host can read its secrets. */
 import { canOpen, isLocked } from '../../machine/secret/readers.ts';
 import { secretsOf } from '../../machine/secret/uses.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { Vm } from '../../model/vm/vm.ts';
-import type { VolumeHold } from '../volumes/start-hold.ts';
+import type { StartBlocker } from '../volumes/start-blocker.ts';
 
 /** Reason of a VM whose host cannot give it a secret. */
 export const SECRET_NOT_READY = 'SecretNotReady';
@@ -14,7 +14,7 @@ export function lockedText(name: string): string {
 }
 
 /** Why the VM must not start yet; undefined when it may. */
-export function secretHold(state: ClusterState, vm: Vm, hostId: number): VolumeHold | undefined {
+export function secretBlocker(state: ClusterState, vm: Vm, hostId: number): StartBlocker | undefined {
   const host = state.host(hostId);
   for (const name of secretsOf(vm.name, vm.spec)) {
     const secret = state.table('secret').get(name) ?? { wraps: [] };

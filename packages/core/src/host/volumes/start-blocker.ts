@@ -32,14 +32,14 @@ export interface VolumeView {
 }
 
 /** Why a VM does not start yet, or must not start. */
-export interface VolumeHold {
+export interface StartBlocker {
   readonly phase: 'building' | 'failed';
   readonly reason: string;
   readonly message: string;
 }
 
 /** Why an existing volume must not be used. */
-export interface VolumeProblem extends VolumeHold {
+export interface VolumeProblem extends StartBlocker {
   readonly reason: 'VolumeMissing' | 'VolumeStale';
 }
 
@@ -67,7 +67,7 @@ export function volumeProblem(
 }
 
 /** Why a VM must not start with a volume that is being restored; undefined for other volumes. */
-export function originHold(state: ClusterState, vm: Vm, volume: VmVolume): VolumeHold | undefined {
+export function originBlocker(state: ClusterState, vm: Vm, volume: VmVolume): StartBlocker | undefined {
   if (volume.origin === undefined) return undefined;
   const gone = originProblem(state, volume);
   if (gone !== undefined) {
@@ -79,12 +79,12 @@ export function originHold(state: ClusterState, vm: Vm, volume: VmVolume): Volum
 }
 
 /** Why a VM must not start while its volume may be in another pool than the state says. */
-function switchHold(
+function poolMoveBlocker(
   state: ClusterState,
   volume: VmVolume,
   image: ObservedVolume | undefined,
   { failed }: VolumeView,
-): VolumeHold | undefined {
+): StartBlocker | undefined {
   const { name, poolMove } = volume;
   const arrived = image !== undefined && hasArrived(volume, image, state.index) ? image : undefined;
   const { pool } = arrived ?? (poolMove?.step === 'switch' ? poolMove : {});
@@ -96,14 +96,14 @@ function switchHold(
   return { phase: 'failed', reason: 'VolumeMissing', message };
 }
 
-function holdOf(
+function blockerOf(
   state: ClusterState,
   vm: Vm,
   hostId: number,
   volume: VmVolume,
   view: VolumeView,
-): VolumeHold | undefined {
-  // mirrors/start-hold.ts decides about these.
+): StartBlocker | undefined {
+  // mirrors/start-blocker.ts decides about these.
   if (volume.mirror !== undefined) return undefined;
   if (view.observed === null) return { phase: 'building', reason: 'CreatingVolumes', message: 'looks for its volumes' };
   if (!volume.created) {
@@ -123,7 +123,7 @@ function holdOf(
     const message = `volume ${volume.name} (${volume.uid}) is on ${place?.host ?? 'no host'}, not here`;
     return { phase: 'failed', reason: 'VolumeElsewhere', message };
   }
-  if (volume.origin !== undefined) return originHold(state, vm, volume);
+  if (volume.origin !== undefined) return originBlocker(state, vm, volume);
   // Until the copy is in place, an image with the volume's name is an older one.
   if (copyToAccept(volume, hostId, view.copies) !== undefined) {
     const failure = view.failure(volume.uid);
@@ -132,7 +132,7 @@ function holdOf(
     return { phase: 'building', reason: 'CopyingVolumes', message };
   }
   const image = view.observed.get(volume.uid);
-  const switching = switchHold(state, volume, image, view);
+  const switching = poolMoveBlocker(state, volume, image, view);
   if (switching !== undefined) return switching;
   // An image in another pool is one that the volume has left.
   const found = image?.pool === volume.pool ? image : undefined;
@@ -155,16 +155,16 @@ function holdOf(
 }
 
 /** Why the VM must not start with its current volumes; undefined when it may. */
-export function volumeHold(state: ClusterState, vm: Vm, hostId: number, view: VolumeView): VolumeHold | undefined {
+export function volumeBlocker(state: ClusterState, vm: Vm, hostId: number, view: VolumeView): StartBlocker | undefined {
   for (const volume of vmVolumes(vm)) {
-    const hold = holdOf(state, vm, hostId, volume, view);
-    if (hold !== undefined) return hold;
+    const blocker = blockerOf(state, vm, hostId, volume, view);
+    if (blocker !== undefined) return blocker;
   }
   return undefined;
 }
 
 /** Why the VM must not start while another guest has one of its volumes; undefined when none has. */
-export function inUseHold(host: HostGuests, vm: Vm): VolumeHold | undefined {
+export function inUseBlocker(host: HostGuests, vm: Vm): StartBlocker | undefined {
   const [message] = vmVolumes(vm).flatMap(({ uid }) => inUseProblem(host, uid, vm) ?? []);
   return message === undefined ? undefined : { phase: 'failed', reason: 'VolumeInUse', message };
 }

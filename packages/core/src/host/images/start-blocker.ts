@@ -11,7 +11,7 @@ import { formatSizeMib } from '../../model/quantity.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { bootOf } from '../../model/vm/vm-source.ts';
 import { DEFAULT_POOL } from '../../model/volume/volume.ts';
-import type { VolumeHold } from '../volumes/start-hold.ts';
+import type { StartBlocker } from '../volumes/start-blocker.ts';
 
 function idOn(image: Image | undefined, use: ImageUse, hostId: number): string | undefined {
   return image && copyOn(image, hostId)?.isWhole && mismatchOf(image, use) === undefined ? image.id : undefined;
@@ -47,7 +47,7 @@ export function copyText(state: ClusterState, copy: ImageCopy | undefined, steps
   return `${step} ${step === 'downloading' || step === 'converting' ? 'on' : 'to'} ${host.name}${part}`;
 }
 
-function failed(reason: string, message: string): VolumeHold {
+function failed(reason: string, message: string): StartBlocker {
   return { phase: 'failed', reason, message };
 }
 
@@ -64,7 +64,7 @@ function obstacleOf(state: ClusterState, image: Image, hostId: number): string |
   return `needs ${formatSizeMib(content.usedMib)}, which no pool of ${host.name} has: free some space, or move the VM`;
 }
 
-function holdOf(state: ClusterState, vm: Vm, use: ImageUse, hostId: number): VolumeHold | undefined {
+function blockerOf(state: ClusterState, vm: Vm, use: ImageUse, hostId: number): StartBlocker | undefined {
   const { ref, volume } = use;
   const image = imageOf(state, vm.name, ref);
   const name = imageNameFor(vm.name, ref);
@@ -87,7 +87,7 @@ function holdOf(state: ClusterState, vm: Vm, use: ImageUse, hostId: number): Vol
 }
 
 /** Why a VM must wait for an image, or cannot have it; undefined when all are here. */
-export function imageHold(state: ClusterState, vm: Vm, hostId: number): VolumeHold | undefined {
-  const holds = startImages(vm).flatMap((use) => holdOf(state, vm, use, hostId) ?? []);
-  return holds.find(({ phase }) => phase === 'failed') ?? holds[0];
+export function imageBlocker(state: ClusterState, vm: Vm, hostId: number): StartBlocker | undefined {
+  const blockers = startImages(vm).flatMap((use) => blockerOf(state, vm, use, hostId) ?? []);
+  return blockers.find(({ phase }) => phase === 'failed') ?? blockers[0];
 }

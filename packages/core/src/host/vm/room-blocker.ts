@@ -3,10 +3,10 @@ import { roomWaitText } from '../../machine/placement/start-room.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { NO_ROOM } from '../../model/placement/reservation.ts';
 import type { Vm } from '../../model/vm/vm.ts';
-import type { VolumeHold } from '../volumes/start-hold.ts';
+import type { StartBlocker } from '../volumes/start-blocker.ts';
 
 /** Why a VM that should run must not start yet. */
-export function roomHold(state: ClusterState, vm: Vm, hostId: number): VolumeHold | undefined {
+export function roomBlocker(state: ClusterState, vm: Vm, hostId: number): StartBlocker | undefined {
   const host = vm.room === 'released' && vm.power === 'running' ? state.host(hostId) : undefined;
   return host && { phase: 'building', reason: NO_ROOM, message: roomWaitText(state, vm, host) };
 }
