@@ -1,4 +1,4 @@
-/** Actions that read a backup or a file. */
+/** Restores volumes from a backup or an exported file, and verifies backups. */
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
 import type { Manifest } from '@n3x/core/model/backup/backup-job';
@@ -15,8 +15,8 @@ import { checkRepository, checkSlice } from './repository.ts';
 import type { Restic } from './restic.ts';
 import type { Work } from './work.ts';
 
-/** Work that is over after this many ms needs no estimate, which costs a run of restic. */
-const BRIEF_MS = 3_000;
+/** The size of a backup is looked up only if reading it takes longer than this many ms, because that costs a run of restic. */
+const ESTIMATE_AFTER_MS = 3_000;
 
 const statsSchema = z.object({ total_size: z.number() });
 
@@ -31,7 +31,7 @@ async function withEstimate(work: Work, restic: Restic, id: string, read: () => 
     estimate().catch((error: unknown) => {
       if (!work.signal.aborted) restic.host.journal.log('warn', 'backup.sizeUnknown', { error: String(error) });
     });
-  }, BRIEF_MS);
+  }, ESTIMATE_AFTER_MS);
   try {
     await read();
   } finally {
@@ -39,27 +39,32 @@ async function withEstimate(work: Work, restic: Restic, id: string, read: () => 
   }
 }
 
-/** The image of a volume that lacks its data. A mirror has no record of its progress, and begins empty each time. */
-type Unfilled = RawImage & Partial<Filling>;
+/** The open image that a volume is restored into. A mirror does not record its progress, so its restore cannot resume. */
+type RestoreTarget = RawImage & Partial<Filling>;
 
-/** Lets `write` fill all volumes. None counts until it has resolved. A volume that has its data already has no image. */
-function withUnfilled(
+/**
+ * Opens the images of all volumes and passes them to `write`, with undefined for a volume that is already restored. The volumes
+ * count as restored only after `write` has resolved.
+ */
+function withRestoreTargets(
   work: Work,
   [volume, ...others]: readonly FilledVolume[],
   source: string | undefined,
-  write: (images: readonly (Unfilled | undefined)[]) => Promise<void>,
+  write: (images: readonly (RestoreTarget | undefined)[]) => Promise<void>,
 ): Promise<void> {
   if (volume === undefined) return write([]);
-  const rest = (image: Unfilled | undefined) =>
-    withUnfilled(work, others, source, (images) => write([image, ...images]));
+  const openOthers = (image: RestoreTarget | undefined) =>
+    withRestoreTargets(work, others, source, (images) => write([image, ...images]));
   const { mirror, origin, pool, sizeMib } = volume;
   if (mirror === undefined)
-    return work.store.fill(volume, source, (image) => rest(image && { ...image, bytes: sizeMib * MIB }));
-  return origin === undefined ? rest(undefined) : work.mirrors.restore(pool, mirror.name, work.signal, rest);
+    return work.store.fill(volume, source, (image) => openOthers(image && { ...image, bytes: sizeMib * MIB }));
+  return origin === undefined
+    ? openOthers(undefined)
+    : work.mirrors.restore(pool, mirror.name, work.signal, openOthers);
 }
 
-/** The first byte that is not durable, and the bytes that were written before it. Undefined at the very beginning. */
-function resumeAt(images: readonly (Unfilled | undefined)[]): (Place & { readonly bytes: number }) | undefined {
+/** Where an interrupted restore resumes, and how many bytes it had written by then. Undefined if it starts from the beginning. */
+function resumeAt(images: readonly (RestoreTarget | undefined)[]): (Place & { readonly bytes: number }) | undefined {
   const first = images.findIndex((image) => image !== undefined && (image.durable?.offset ?? 0) < image.bytes);
   const position = first < 0 ? images.length : first;
   const offset = images[position]?.durable?.offset ?? 0;
@@ -67,14 +72,14 @@ function resumeAt(images: readonly (Unfilled | undefined)[]): (Place & { readonl
   return position + offset === 0 ? undefined : { position, offset, bytes };
 }
 
-/** A DRBD device takes all of a backup of DRBD, but not the last MiB of a plain volume with the same size. */
+/** A DRBD device is slightly smaller than a plain volume of the same size, so the backup of a plain volume may not fit. */
 function tooSmall(name = ''): N3xError {
   const message = `volume ${name} is larger in the backup: enlarge it with \`n3xctl volume grow\`, and try again`;
   return new N3xError('N3X_INVALID', message);
 }
 
-/** With a `source`, it goes on where an earlier call for that source was. */
-async function fill(
+/** Writes the data that `read` delivers into the volumes. It resumes an interrupted call with the same `source`. */
+async function fillVolumes(
   work: Work,
   volumes: readonly FilledVolume[],
   source: string | undefined,
@@ -88,10 +93,10 @@ async function fill(
     if (fits && saved.length === volumes.length) return;
     throw new N3xError('N3X_INVALID', 'the data is of other volumes than the VM has');
   };
-  await withUnfilled(work, volumes, source, (images) => {
+  await withRestoreTargets(work, volumes, source, (images) => {
     const from = resumeAt(images);
-    const before = from?.bytes ?? 0;
-    work.count(before);
+    const resumedBytes = from?.bytes ?? 0;
+    work.count(resumedBytes);
     const paths = images.map((image) => image?.path);
     const readInto = (write: Sink['piece']): Promise<void> => {
       const piece: Sink['piece'] = async (position, offset, data) => {
@@ -104,7 +109,7 @@ async function fill(
     };
     return intoImages(paths, readInto, async ({ position, offset, bytes }) => {
       const image = images[position];
-      await image?.note?.({ offset: offset === 'all' ? image.bytes : offset, bytes: before + bytes });
+      await image?.note?.({ offset: offset === 'all' ? image.bytes : offset, bytes: resumedBytes + bytes });
     });
   });
 }
@@ -113,17 +118,17 @@ async function fill(
 export function restore(work: Work, { target, backup, volumes }: BackupActionOf<'restore'>): Promise<void> {
   const restic = work.restic(target);
   return withEstimate(work, restic, backup, () =>
-    fill(work, volumes, backup, (sink, from) => readBackup(restic, backup, sink, from)),
+    fillVolumes(work, volumes, backup, (sink, from) => readBackup(restic, backup, sink, from)),
   );
 }
 
 /** Creates volumes from the client's file. */
 export async function receiveFile(work: Work, { volumes }: BackupActionOf<'import'>): Promise<void> {
   const client = await work.client();
-  await fill(work, volumes, undefined, (sink) => readArchive(client, 'the file', sink));
+  await fillVolumes(work, volumes, undefined, (sink) => readArchive(client, 'the file', sink));
 }
 
-/** Checks the structure of the repository, and reads one backup or all data. With `after`, it does one slice of that. */
+/** Checks the structure of the repository, and reads one backup or all data. With `after`, it does only the next slice of that work. */
 export async function verify(
   work: Work,
   { target, backup, after, from }: BackupActionOf<'verify'>,

@@ -1,9 +1,9 @@
 /**
- * The lease of one host, as the host counts it: short, from when it sent the renewal, on its own boot clock. The lease
- * is valid only once the fencing watchdog is armed for its end, and the host's state has reached the index in
- * the grant. So the host knows about everything that was given to others before. The lease is lost with
- * the process. The watchdog then still watches running VMs, and nothing starts before the next process has a lease of its
- * own.
+ * The lease of one host, as the host counts it: on its own boot clock, from when it sent the renewal, so it ends
+ * earlier than the leader counts. The lease is valid only once the fencing watchdog is armed for its end, and the
+ * host's state has reached the index in the grant. So the host knows about everything that was given to others before.
+ * The lease is lost with the process. The watchdog then still watches running VMs, and nothing starts before the next
+ * process has a lease of its own.
  */
 import { assert } from '../base/assert.ts';
 import type { LeaseGrantMessage, LeaseRenewMessage } from '../wire/peer-message.ts';
@@ -26,7 +26,7 @@ export interface LeaseState {
   readonly untilMs: number;
   /** Why the fencing watchdog could not be armed last time; null when it could. */
   readonly problem: string | null;
-  /** Whether the watchdog keeps failing, and the lease has ended over that. */
+  /** Whether the watchdog keeps failing, and the lease has expired because of that. */
   readonly isBroken?: boolean;
   /** Whether the log has this host as shut down. Others then count on its fenced VMs being off, whatever its lease. */
   readonly isShutDown?: boolean;
@@ -48,7 +48,7 @@ interface Granted {
 export class HostLease {
   readonly #bootId: string;
   /** The deadline that an earlier run armed the watchdog for, as long as it may stay in force. */
-  #formerMs: number;
+  #inheritedMs: number;
   /** Since when this run has renewed its own lease in time; null while it has not. */
   #steadySinceMs: number | null = null;
   #durationMs = 0;
@@ -61,8 +61,8 @@ export class HostLease {
   #granted: Granted | null = null;
   /** The grants before it, oldest first. A host that is always a little behind can use only these. */
   #earlier: Granted[] = [];
-  /** Whether this run was promised a longer lease, and still needs it. */
-  #isPromised = false;
+  /** Whether this run was granted the longer lease for a restart, and still needs it. */
+  #hasRestartLease = false;
   /** A deadline that the watchdog was asked to arm and has not confirmed yet. */
   #arming: number | null = null;
   #armedMs = Number.NEGATIVE_INFINITY;
@@ -70,10 +70,10 @@ export class HostLease {
   #failures = 0;
   #enforcedMs = Number.NEGATIVE_INFINITY;
 
-  /** `bootId` identifies this run. `formerMs` is the deadline that the watchdog was armed for when the run began. */
-  constructor(bootId: string, formerMs = Number.NEGATIVE_INFINITY) {
+  /** `bootId` identifies this run. `inheritedMs` is the deadline that the watchdog was armed for when the run began. */
+  constructor(bootId: string, inheritedMs = Number.NEGATIVE_INFINITY) {
     this.#bootId = bootId;
-    this.#formerMs = formerMs;
+    this.#inheritedMs = inheritedMs;
   }
 
   /** Until when fenced VMs may run, according to the armed watchdog. May be in the past. */
@@ -82,15 +82,15 @@ export class HostLease {
   }
 
   /** Whether the watchdog is armed for an earlier run's restart lease, or is about to be. */
-  get isFormer(): boolean {
-    if (this.#formerMs === Number.NEGATIVE_INFINITY) return false;
-    return this.#armedMs === this.#formerMs || this.#arming === this.#formerMs;
+  get isInherited(): boolean {
+    if (this.#inheritedMs === Number.NEGATIVE_INFINITY) return false;
+    return this.#armedMs === this.#inheritedMs || this.#arming === this.#inheritedMs;
   }
 
-  /** Ends the restart: the earlier run's lease no longer counts. Call this only while {@link isFormer} is false. */
-  forgetFormer(): void {
-    assert(!this.isFormer, 'the deadline of an earlier run counts until the watchdog has another');
-    this.#formerMs = Number.NEGATIVE_INFINITY;
+  /** Ends the restart: the earlier run's lease no longer counts. Call this only while {@link isInherited} is false. */
+  dropInherited(): void {
+    assert(!this.isInherited, 'the deadline of an earlier run counts until the watchdog has another');
+    this.#inheritedMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Why the watchdog could not be armed lately; null when it could. */
@@ -98,14 +98,14 @@ export class HostLease {
     return this.#problem;
   }
 
-  /** Whether the watchdog keeps failing, and the lease has ended over that. */
+  /** Whether the watchdog keeps failing, and the lease has expired because of that. */
   isBroken(nowMs: number): boolean {
     return this.#failures >= BROKEN_AFTER && nowMs >= this.#armedMs;
   }
 
-  /** The next request, if it is due. It must be sent immediately. With `isPaced`, only {@link hurry} makes it due. */
+  /** The next request, if it is due. It must be sent immediately. With `isPaced`, only {@link renewNow} makes it due. */
   renew(nowMs: number, isPaced = false): LeaseRenewMessage | undefined {
-    // A grant need not be armed: a host without fenced VMs does not use the watchdog, and need not hurry.
+    // A grant need not be armed: a host without fenced VMs does not use the watchdog, and need not retry sooner.
     const endMs = Math.max(this.#armedMs, this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY);
     const everyMs = nowMs < endMs ? this.#renewMs : Math.min(this.#renewMs, RETRY_MS);
     if (this.#lastSentMs !== null && (isPaced || nowMs - this.#lastSentMs < everyMs)) return undefined;
@@ -122,7 +122,7 @@ export class HostLease {
   }
 
   /** Call this when there is a new leader. The next request is then due immediately. */
-  hurry(): void {
+  renewNow(): void {
     this.#lastSentMs = null;
   }
 
@@ -139,10 +139,10 @@ export class HostLease {
     for (const earlier of this.#sentAt.keys()) if (earlier <= sequence) this.#sentAt.delete(earlier);
     this.#renewMs = renewMs;
     this.#durationMs = durationMs;
-    this.#take({ index, deadlineMs: sentAtMs + durationMs });
+    this.#addGrant({ index, deadlineMs: sentAtMs + durationMs });
   }
 
-  #take(granted: Granted): void {
+  #addGrant(granted: Granted): void {
     if (granted.deadlineMs <= (this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY)) return;
     if (this.#granted !== null && this.#earlier.push(this.#granted) > EARLIER_MAX) this.#earlier.shift();
     assert(
@@ -154,28 +154,31 @@ export class HostLease {
 
   /** Records a restart lease, promised by the entry at `index`. It ends at `deadlineMs`, whatever else is granted. */
   promised(index: number, deadlineMs: number): void {
-    this.#isPromised = true;
-    this.#take({ index, deadlineMs });
+    this.#hasRestartLease = true;
+    this.#addGrant({ index, deadlineMs });
   }
 
-  /** This run no longer needs what it was promised. That ends like the lease of an earlier run. False: ask again later. */
-  standDown(): boolean {
+  /**
+   * Gives up this run's restart lease, which then ends like an inherited one. Returns false while the watchdog has yet to
+   * answer: call it again later.
+   */
+  endRestartLease(): boolean {
     // Only a settled watchdog tells which deadline is in force.
-    if (!this.#isPromised || this.#arming !== null) return !this.#isPromised;
-    this.#formerMs = this.#armedMs;
-    this.#isPromised = false;
-    this.#drop();
-    this.hurry();
+    if (!this.#hasRestartLease || this.#arming !== null) return !this.#hasRestartLease;
+    this.#inheritedMs = this.#armedMs;
+    this.#hasRestartLease = false;
+    this.#dropGrants();
+    this.renewNow();
     return true;
   }
 
-  #drop(): void {
+  #dropGrants(): void {
     this.#granted = null;
     this.#earlier = [];
   }
 
   /** Whether the watchdog is not yet armed for this deadline, and has not failed either. */
-  awaits(deadlineMs: number): boolean {
+  isWaitingToArm(deadlineMs: number): boolean {
     return this.#granted?.deadlineMs === deadlineMs && this.#armedMs < deadlineMs;
   }
 
@@ -184,21 +187,21 @@ export class HostLease {
    * state. `isRestarting` says whether, according to that state, this host's restart lease is still in force. Only one
    * request may be pending at a time.
    */
-  wantsArmed(appliedIndex: number, nowMs: number, isRestarting = false): number | undefined {
-    const isSteady = this.#judgeRenewals(nowMs);
+  deadlineToArm(appliedIndex: number, nowMs: number, isRestarting = false): number | undefined {
+    const isSteady = this.#trackRenewals(nowMs);
     const granted = this.#usable(appliedIndex);
     if (granted === null || this.#arming !== null) return undefined;
     if (granted.deadlineMs <= nowMs) return undefined;
-    const staysFormer = isRestarting && !isSteady && this.#formerMs > granted.deadlineMs;
-    const deadlineMs = staysFormer ? this.#formerMs : granted.deadlineMs;
-    if (deadlineMs === this.#armedMs || (deadlineMs < this.#armedMs && !this.isFormer)) return undefined;
+    const keepsInherited = isRestarting && !isSteady && this.#inheritedMs > granted.deadlineMs;
+    const deadlineMs = keepsInherited ? this.#inheritedMs : granted.deadlineMs;
+    if (deadlineMs === this.#armedMs || (deadlineMs < this.#armedMs && !this.isInherited)) return undefined;
     assert(deadlineMs > nowMs, 'the watchdog is armed only for the future');
     this.#arming = deadlineMs;
     return deadlineMs;
   }
 
-  /** Whether to do the watchdog's work beside it now, because it may be dead or late. A true result counts as done. */
-  wantsEnforced(nowMs: number): boolean {
+  /** Whether n3xd should fence its VMs itself now, in case the watchdog is dead or late. True at most once per interval. */
+  shouldEnforce(nowMs: number): boolean {
     if (nowMs < this.#armedMs || nowMs < this.#enforcedMs + ENFORCE_MS) return false;
     this.#enforcedMs = nowMs;
     return true;
@@ -213,7 +216,7 @@ export class HostLease {
   }
 
   /** Whether this run has renewed its own lease in time, with a renewal to spare, for as long as a lease lasts. */
-  #judgeRenewals(nowMs: number): boolean {
+  #trackRenewals(nowMs: number): boolean {
     const leftMs = (this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY) - nowMs;
     if (leftMs < this.#renewMs) this.#steadySinceMs = null;
     else this.#steadySinceMs ??= nowMs;
@@ -228,12 +231,12 @@ export class HostLease {
     this.#failures = problem === null ? 0 : this.#failures + 1;
     if (problem !== null) {
       // Drop the grant instead of retrying immediately. The next one comes soon.
-      if (this.#granted?.deadlineMs === deadlineMs || deadlineMs === this.#formerMs) this.#drop();
+      if (this.#granted?.deadlineMs === deadlineMs || deadlineMs === this.#inheritedMs) this.#dropGrants();
       this.#earlier = [];
       return;
     }
     // Only an earlier run's restart lease is ever replaced with an earlier deadline.
-    this.#armedMs = this.isFormer ? deadlineMs : Math.max(this.#armedMs, deadlineMs);
-    if (deadlineMs !== this.#formerMs) this.#formerMs = Number.NEGATIVE_INFINITY;
+    this.#armedMs = this.isInherited ? deadlineMs : Math.max(this.#armedMs, deadlineMs);
+    if (deadlineMs !== this.#inheritedMs) this.#inheritedMs = Number.NEGATIVE_INFINITY;
   }
 }

@@ -53,7 +53,7 @@ export interface LeaseParts extends Pick<Ports, 'fence' | 'journal'> {
   readonly proveLeadership: () => void;
   /** Proposes a command unless one with the same key is in progress. */
   readonly propose: (key: string, command: Command) => void;
-  /** Whether only {@link Leases.hurry} makes a renewal due. */
+  /** Whether only {@link Leases.renewNow} makes a renewal due. */
   readonly isPaced: () => boolean;
   readonly isOverloaded: () => boolean;
 }
@@ -152,8 +152,8 @@ export class Leases {
   }
 
   /** Makes the next renewal due. */
-  hurry(): void {
-    this.#own.hurry();
+  renewNow(): void {
+    this.#own.renewNow();
   }
 
   /** Handles a request or an answer from another host. `isRelayed`: a relay has passed the request on. */
@@ -186,7 +186,7 @@ export class Leases {
     if (leader !== this.#leader) {
       this.#leader = leader;
       this.#lateGrants = 0;
-      this.#own.hurry();
+      this.#own.renewNow();
     }
     if (runsAlone) this.#grantSelf(state);
     const request = leader === NONE || runsAlone || this.#givesUp(state) ? undefined : this.#renew();
@@ -199,11 +199,11 @@ export class Leases {
     const work = this.#work;
     if (work !== undefined || this.#restart.isInUse(this.#self))
       this.#restart.run({ state, lease: this.#own, voters, isNeeded, work, nowMs: this.#nowMs, current, propose });
-    if (isNeeded && this.#own.wantsEnforced(this.#nowMs)) this.#parts.fence.enforce();
+    if (isNeeded && this.#own.shouldEnforce(this.#nowMs)) this.#parts.fence.enforce();
     // Only an attempt shows that a broken watchdog works again.
-    if (!isNeeded && !this.#own.isFormer && !this.#own.isBroken(this.#nowMs)) return;
+    if (!isNeeded && !this.#own.isInherited && !this.#own.isBroken(this.#nowMs)) return;
     const isRestarting = this.#self?.restarting !== undefined;
-    const deadlineMs = this.#own.wantsArmed(leadership.applied.index, this.#nowMs, isRestarting);
+    const deadlineMs = this.#own.deadlineToArm(leadership.applied.index, this.#nowMs, isRestarting);
     if (deadlineMs !== undefined) this.#parts.fence.arm(this.#single.order(state, deadlineMs));
   }
 

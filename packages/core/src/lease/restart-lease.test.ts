@@ -12,7 +12,7 @@ function lab() {
   const hold = (sequence: number, nowMs: number): void => {
     lease.renew(nowMs);
     lease.granted({ type: 'leaseGrant', bootId: 'b1', sequence, index: 1, durationMs: 5_000, renewMs: 1_500 });
-    lease.wantsArmed(99, nowMs);
+    lease.deadlineToArm(99, nowMs);
     lease.armed(nowMs + 5_000, null);
   };
   hold(1, 1_000);
@@ -34,8 +34,8 @@ t.test('the longer lease is counted from before it was asked for, and holds once
   t.same(proposed, [{ type: 'hostRestarting', hostId: 1, bootId: 'b1' }]);
   const { index } = cluster.apply({ type: 'hostRestarting', hostId: 1, bootId: 'b1' });
   t.equal(run(3_000), 'waiting');
-  t.equal(lease.wantsArmed(index - 1, 3_000), undefined, 'not before the state holds it');
-  t.equal(lease.wantsArmed(index, 3_000), 2_000 + 56_490);
+  t.equal(lease.deadlineToArm(index - 1, 3_000), undefined, 'not before the state holds it');
+  t.equal(lease.deadlineToArm(index, 3_000), 2_000 + 56_490);
   t.equal(run(3_100), 'waiting');
   lease.armed(58_490, null);
   t.equal(run(3_200), 'held');
@@ -52,7 +52,7 @@ t.test('a watchdog that does not arm ends it', (t) => {
   restart.ask(2_000);
   const { index } = cluster.apply({ type: 'hostRestarting', hostId: 1, bootId: 'b1' });
   run(2_100);
-  const deadlineMs = lease.wantsArmed(index, 2_200) ?? 0;
+  const deadlineMs = lease.deadlineToArm(index, 2_200) ?? 0;
   lease.armed(deadlineMs, 'no such unit');
   t.equal(run(2_300), 'failed');
   t.end();
@@ -90,7 +90,7 @@ t.test('the run that comes says that it is over once its own lease is armed, or 
   t.same(proposed, [over]);
   lease.renew(1_000);
   lease.granted({ type: 'leaseGrant', bootId: 'b1', sequence: 1, index: 1, durationMs: 5_000, renewMs: 1_500 });
-  lease.wantsArmed(index, 1_100);
+  lease.deadlineToArm(index, 1_100);
   lease.armed(6_000, null);
   restart.run({ ...look, isNeeded: true, nowMs: 1_200 });
   t.same(proposed, [over, over]);
@@ -105,7 +105,7 @@ t.test('it is not over while the watchdog is armed for what an earlier run was p
   const lease = new HostLease('b1', 50_000);
   lease.renew(1_000);
   lease.granted({ type: 'leaseGrant', bootId: 'b1', sequence: 1, index: 1, durationMs: 5_000, renewMs: 1_500 });
-  t.equal(lease.wantsArmed(index, 1_100, true), 50_000);
+  t.equal(lease.deadlineToArm(index, 1_100, true), 50_000);
   const propose = (_key: string, one: Command): void => void proposed.push(one);
   const look = { state: cluster.state, voters: [], work: undefined, lease, current: true, propose };
   restart.run({ ...look, isNeeded: false, nowMs: 1_100 });

@@ -144,7 +144,7 @@ export class RestartLease {
     if (deadlineMs !== null) {
       if (lease.untilMs >= deadlineMs) this.#state = 'held';
       else if (!isNeeded) this.#state = 'unneeded';
-      else if (!lease.awaits(deadlineMs)) this.#state = 'failed';
+      else if (!lease.isWaitingToArm(deadlineMs)) this.#state = 'failed';
       return;
     }
     const isShutdown = cause === 'shutdown' && inForce(state, 6);
@@ -182,7 +182,7 @@ export class RestartLease {
     let request = this.#meanwhile;
     if (work === undefined) {
       this.#meanwhile = null;
-      this.#isStaying = !lease.standDown();
+      this.#isStaying = !lease.endRestartLease();
       if (!this.#isStaying) this.#return(situation);
       return;
     }
@@ -201,8 +201,8 @@ export class RestartLease {
     const index = host?.restarting?.index ?? host?.shutdownIndex;
     if (index === undefined) return;
     // Until the watchdog is armed for a lease of this run, the earlier run's deadline may still be in force.
-    if (lease.isFormer || (isNeeded && lease.untilMs === Number.NEGATIVE_INFINITY)) return;
-    lease.forgetFormer();
+    if (lease.isInherited || (isNeeded && lease.untilMs === Number.NEGATIVE_INFINITY)) return;
+    lease.dropInherited();
     propose('restarted', { type: 'hostRestartOver', hostId: this.#hostId, index, cause: 'back' });
   }
 }

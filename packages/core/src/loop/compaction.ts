@@ -50,11 +50,11 @@ export class Compaction {
     const tooMany = applied - first + 1 > compactAfterEntries;
     const tooLarge = log.bytes > compactAfterBytes;
     if ((!tooMany && !tooLarge) || applied < this.#notBefore) return undefined;
-    let wish = tooMany ? applied - keepEntries : first - 1;
-    if (tooLarge) wish = Math.max(wish, log.indexLeaving(compactAfterBytes / 2));
+    let target = tooMany ? applied - keepEntries : first - 1;
+    if (tooLarge) target = Math.max(target, log.indexLeaving(compactAfterBytes / 2));
     let limit = applied - lagEntries;
     if (log.bytes > lagBytes) limit = Math.max(limit, log.indexLeaving(lagBytes));
-    const index = Math.min(wish, Math.max(needed(), limit), applied);
+    const index = Math.min(target, Math.max(needed(), limit), applied);
     const step = Math.max(1, Math.floor((compactAfterEntries - keepEntries) / LEAST_PART));
     // A few large entries exceed the limit, so removing even one helps.
     const least = tooLarge ? 1 : step;

@@ -117,7 +117,7 @@ export class HostLoop {
       hostId: options.hostId,
       state: () => this.state,
       offer,
-      renewLease: () => this.#leases.hurry(),
+      renewLease: () => this.#leases.renewNow(),
       handOver: () => this.handle({ type: 'handOver' }),
     });
     const transport: Ports['transport'] = {
@@ -170,7 +170,7 @@ export class HostLoop {
         read: (done) => this.#prove(done),
         readConfirmed: (context, index) => this.#readConfirmed(context, index),
         leaderChanged: (leader) => this.#leadershipChanged(leader, false),
-        renewLease: () => this.#leases.hurry(),
+        renewLease: () => this.#leases.renewNow(),
         heard: (id, applied) => {
           this.#heard.heard(id, this.#nowMs);
           this.#control.reported(this.state, id, applied, this.#nowMs);
@@ -220,7 +220,7 @@ export class HostLoop {
       commitIndex: node.committed,
       appliedIndex: applied.index,
       confState: applied.confState,
-      hasQuorum: this.#quorum.isThere,
+      hasQuorum: this.#quorum.hasQuorum,
       takenOut: this.#alone.exclusion.isCertain,
       isOverloaded: this.#overload.isOn,
       pendingRequests: this.#commands.size + this.#reads.size - this.#proofs,
@@ -343,7 +343,7 @@ export class HostLoop {
     this.#relays.run(this.#leader);
     if (isLeader) this.#control.run(state, this.#consensus, this.#nowMs, this.#wallMs, this.#relays.appliedByMost);
     const current = this.#current === 'yes';
-    if (this.#quorum.isThere) this.#alone.led();
+    if (this.#quorum.hasQuorum) this.#alone.led();
     const alone = !current && this.#alone.mayAct;
     const runsAlone = this.#alone.isOrdered;
     if (this.#workers.needsRun(alone)) {
@@ -352,7 +352,7 @@ export class HostLoop {
     }
     this.#leases.run(state, this.#relays.client?.lastLeader ?? this.#leader, current, runsAlone);
     this.#address.run(state.cluster?.settings.address || undefined, isLeader, this.#leases.nowMs);
-    if (this.#quorum.isThere && (this.#own.hasQueued || this.#commands.hasUnproposed)) this.#propose();
+    if (this.#quorum.hasQuorum && (this.#own.hasQueued || this.#commands.hasUnproposed)) this.#propose();
     this.#askReads();
     this.#consensus.flush();
     this.#relays.flush();
@@ -444,15 +444,15 @@ export class HostLoop {
   }
 
   #judgeQuorum(): void {
-    this.#quorum.judge(this.#consensus, this.#leader, this.#nowMs);
-    if (!this.#quorum.isThere) this.#current = 'no';
+    this.#quorum.update(this.#consensus, this.#leader, this.#nowMs);
+    if (!this.#quorum.hasQuorum) this.#current = 'no';
     else if (this.#current === 'no') this.#askCurrent();
   }
 
   #askCurrent(): void {
     this.#current = 'asked';
     this.#read(Number.POSITIVE_INFINITY, (outcome) => {
-      this.#current = outcome.type === 'ready' && this.#quorum.isThere ? 'yes' : 'no';
+      this.#current = outcome.type === 'ready' && this.#quorum.hasQuorum ? 'yes' : 'no';
       this.#workers.stateChanged();
     });
   }
@@ -504,7 +504,7 @@ export class HostLoop {
   }
 
   #askReads(): void {
-    if (!this.#reads.ready || !this.#quorum.isThere) return;
+    if (!this.#reads.ready || !this.#quorum.hasQuorum) return;
     const context = `${this.#options.hostId}.${this.#options.bootId}.${this.#readSequence++}`;
     this.#reads.ask(context, this.#nowMs);
     (this.#relays.client ?? this.#consensus).readIndex(context);

@@ -15,13 +15,13 @@ export class QuorumView {
     this.#heard = heard;
   }
 
-  /** Since when no leader with a quorum is known; null while there is one. As of the last {@link judge}. */
+  /** Since when no leader with a quorum is known; null while there is one. As of the last {@link update}. */
   get missingSinceMs(): number | null {
     return this.#missingSinceMs;
   }
 
-  /** Whether a leader with a quorum is known. As of the last {@link judge}. */
-  get isThere(): boolean {
+  /** Whether a leader with a quorum is known. As of the last {@link update}. */
+  get hasQuorum(): boolean {
     return this.#missingSinceMs === null;
   }
 
@@ -39,11 +39,11 @@ export class QuorumView {
    * Updates the view. A leader counts only while it hears from a quorum, so that no write goes into a log that nobody
    * follows. This host or its relay hears from `leader`.
    */
-  judge(consensus: Pick<Consensus, 'leader' | 'isLeader' | 'applied'>, leader: NodeId, nowMs: number): void {
-    const isThere = consensus.isLeader
+  update(consensus: Pick<Consensus, 'leader' | 'isLeader' | 'applied'>, leader: NodeId, nowMs: number): void {
+    const hasQuorum = consensus.isLeader
       ? this.#heard.quorum(consensus.applied.confState, this.#options.hostId, nowMs - this.#window)
       : leader !== NONE;
-    if (isThere) this.#missingSinceMs = null;
+    if (hasQuorum) this.#missingSinceMs = null;
     else this.#missingSinceMs ??= nowMs;
   }
 

@@ -1,6 +1,6 @@
 /**
- * Checks that a host's capacity also holds after it reports that a build needs more than expected. Works entry by entry
- * and remembers earlier reports. Used by tests and the simulator, like `checkStep`.
+ * A build may show that a VM needs more vCPUs or memory than its spec asked for. This checks, entry by entry, that such
+ * a VM stays on its host only if it still fits. Used by tests and the simulator, like `checkStep`.
  */
 import { hostCapacity } from '../model/host/host.ts';
 import { isLeaving } from '../model/move/move.ts';
@@ -13,11 +13,12 @@ export class GrowthCheck {
   /** By VM name: the VM's uid and the resources it needs. */
   readonly #known = new Map<string, { readonly uid: string; readonly evaluated: VmStatus['evaluated'] }>();
 
-  /** Violations by VMs that turned out to need more in this entry. `state` is the state after the entry. */
+  /** Returns a line for each VM that grew in this entry and no longer fits. `state` is the state after the entry. */
   step(state: ClusterState, changes: readonly ObjectChange[]): string[] {
-    const judged: Vm[] = [];
-    // One entry has the reports of one host. A VM that is left alone may grow after another has found room.
-    const excused = { vcpu: 0, memoryMib: 0 };
+    const mustFit: Vm[] = [];
+    // A VM that is running or being deleted stays even if it no longer fits. One entry has all reports of a host, so its growth
+    // may come after another VM was found to fit, and must not count against that one.
+    const allowedExcess = { vcpu: 0, memoryMib: 0 };
     for (const { kind, name, object } of changes) {
       if (kind !== 'vm') continue;
       if (object?.kind !== 'vm') {
@@ -31,25 +32,34 @@ export class GrowthCheck {
       const vcpu = before?.vcpu ?? object.spec.vcpu;
       const memoryMib = before?.memoryMib ?? object.spec.memoryMib;
       if (evaluated === undefined || (evaluated.vcpu <= vcpu && evaluated.memoryMib <= memoryMib)) continue;
-      // A leaving VM takes no more than before, and a released one nothing.
+      // A VM that is moving away reserves no more than before, and one that has released its room reserves nothing.
       if (isLeaving(object) || object.room === 'released') continue;
       if (object.deleting || object.status.pid !== undefined || object.status.bootedRunner !== undefined) {
-        excused.vcpu += Math.max(0, evaluated.vcpu - vcpu);
-        excused.memoryMib += Math.max(0, evaluated.memoryMib - memoryMib);
-      } else judged.push(object);
+        allowedExcess.vcpu += Math.max(0, evaluated.vcpu - vcpu);
+        allowedExcess.memoryMib += Math.max(0, evaluated.memoryMib - memoryMib);
+      } else mustFit.push(object);
     }
-    const found: string[] = [];
-    for (const vm of judged) this.#judge(state, vm, excused, found);
-    return found;
+    const violations: string[] = [];
+    for (const vm of mustFit) this.#checkCapacity(state, vm, allowedExcess, violations);
+    return violations;
   }
 
-  #judge(state: ClusterState, vm: Vm, excused: NonNullable<VmStatus['evaluated']>, found: string[]): void {
+  #checkCapacity(
+    state: ClusterState,
+    vm: Vm,
+    allowedExcess: NonNullable<VmStatus['evaluated']>,
+    violations: string[],
+  ): void {
     const host = state.host(vm.assignment?.hostId);
     if (host === undefined || (state.cluster?.commandFormat ?? 0) < 3) return;
     const capacity = hostCapacity(host);
     const load = state.load(host.id);
-    if (load.vcpu - excused.vcpu <= capacity.vcpu && load.memoryMib - excused.memoryMib <= capacity.memoryMib) return;
-    found.push(
+    if (
+      load.vcpu - allowedExcess.vcpu <= capacity.vcpu &&
+      load.memoryMib - allowedExcess.memoryMib <= capacity.memoryMib
+    )
+      return;
+    violations.push(
       `${vm.name} needs more than requested but stays on ${host.name}, which then uses ${load.vcpu} of ${capacity.vcpu} vcpu and ${load.memoryMib} of ${capacity.memoryMib} MiB`,
     );
   }

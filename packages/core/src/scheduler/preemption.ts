@@ -5,7 +5,7 @@
 
 import { PREEMPT_MAX } from '../machine/placement/commands.ts';
 import { isLasting, misfits } from '../machine/placement/fit.ts';
-import { guaranteeAgainst } from '../machine/project/quota.ts';
+import { protectingGuarantee } from '../machine/project/quota.ts';
 import { type Loads, withoutVms } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { type Host, hostZone } from '../model/host/host.ts';
@@ -92,7 +92,7 @@ export function planPreemption(
   if (state.indexes.lowestPriority() >= priority) return undefined;
   let best: Preemption | undefined;
   const going = [...spared].map((name) => state.vm(name)).filter((other) => other !== undefined);
-  const may = (victims: readonly Vm[]) => guaranteeAgainst(state, vm, victims, going) === undefined;
+  const may = (victims: readonly Vm[]) => protectingGuarantee(state, vm, victims, going) === undefined;
   for (const host of hosts) {
     if (misfits(vm, host, loads).some(isLasting)) continue;
     const movable: Vm[] = [];

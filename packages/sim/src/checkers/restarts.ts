@@ -5,7 +5,7 @@
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { restartOf } from '@n3x/core/model/vm/care';
-import { isHalted, type Vm, wishGeneration } from '@n3x/core/model/vm/vm';
+import { isHalted, requestedGeneration, type Vm } from '@n3x/core/model/vm/vm';
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
@@ -54,7 +54,9 @@ export class RestartRules implements WorldObserver {
   /** Why a halted VM should not be halted. Undefined when it may be. */
   whyNotHalted(vm: Vm): string | undefined {
     const over = this.#over.get(vm.uid) ?? [];
-    const may = over.some(({ generation, restarts }) => generation >= wishGeneration(vm) && restarts === vm.restarts);
+    const may = over.some(
+      ({ generation, restarts }) => generation >= requestedGeneration(vm) && restarts === vm.restarts,
+    );
     return may ? undefined : `does not restart any more (${vm.status.reason}), although no wanted process has ended`;
   }
 

@@ -20,8 +20,8 @@ export const ATTACHING_MUTATIONS: readonly Mutation[] = [
     'a VM counts as stopped by a report of a time before it was to be stopped',
     { budget: 120, ...ATTACHING },
     {
-      find: "status.phase === 'stopped' && status.observedGeneration >= wishGeneration(vm)",
-      replace: "status.phase === 'stopped' && wishGeneration(vm) > 0",
+      find: "status.phase === 'stopped' && status.observedGeneration >= requestedGeneration(vm)",
+      replace: "status.phase === 'stopped' && requestedGeneration(vm) > 0",
     },
   ),
   bug(

@@ -42,7 +42,7 @@ export const RESTART_LEASE_MUTATIONS: readonly Mutation[] = [
     { ...COMMON, budget: 150 },
     SLOW_TO_RENEW,
     AS_BY_DEFAULT,
-    { find: 'if (lease.isFormer || (isNeeded && lease.untilMs === Number.NEGATIVE_INFINITY)) return;', replace: '' },
+    { find: 'if (lease.isInherited || (isNeeded && lease.untilMs === Number.NEGATIVE_INFINITY)) return;', replace: '' },
   ),
   bug(
     'restart-lease-not-armed',

@@ -19,9 +19,9 @@ export const RESTART_MUTATIONS: readonly Mutation[] = [
     replace: 'const again: DriverAction = { ...start };',
   }),
   bug('killed-is-forgiven', 'whatever kills a VM is taken for the fencing watchdog of its host', COMMON, {
-    find: '(managed.startedGeneration ?? 0) >= wishGeneration(vm) ? lastExit : undefined;',
+    find: '(managed.startedGeneration ?? 0) >= requestedGeneration(vm) ? lastExit : undefined;',
     replace:
-      "(managed.startedGeneration ?? 0) >= wishGeneration(vm) && lastExit?.signal !== 'SIGKILL' ? lastExit : undefined;",
+      "(managed.startedGeneration ?? 0) >= requestedGeneration(vm) && lastExit?.signal !== 'SIGKILL' ? lastExit : undefined;",
   }),
   bug(
     'illness-by-the-wall-clock',

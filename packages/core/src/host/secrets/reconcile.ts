@@ -18,7 +18,7 @@ export interface SecretsView {
   readonly host: Host;
   readonly found: FoundSecrets;
   /** Set once a request has asked for a key. */
-  readonly wish: { readonly replaces: string | undefined } | undefined;
+  readonly keyRequest: { readonly replaces: string | undefined } | undefined;
   /** The last recipient of each reader for which no wrap could be made. */
   readonly invalid: ReadonlyMap<number, string>;
 }
@@ -54,14 +54,14 @@ export function stillWanted(made: readonly Wrapped[], orders: readonly WrapOrder
   });
 }
 
-function keyAction({ state, host, found: { keys }, wish }: SecretsView): SecretAction | undefined {
+function keyAction({ state, host, found: { keys }, keyRequest }: SecretsView): SecretAction | undefined {
   if (keys === undefined) return { type: 'readKeys' };
   if (keys.length === 0) return { type: 'addKey' };
   const needed = neededKeys(state, host.id, keys);
   const recipients = keys.filter((key) => !needed.includes(key));
   if (recipients.length > 0) return { type: 'dropKeys', recipients };
   const mayGrow = keys.length < SEAL_KEYS_MAX && isAnnounced(host, keys);
-  return mayGrow && keys[0] === wish?.replaces ? { type: 'addKey' } : undefined;
+  return mayGrow && keys[0] === keyRequest?.replaces ? { type: 'addKey' } : undefined;
 }
 
 /**
@@ -97,7 +97,7 @@ export function reconcileSecrets(view: SecretsView): SecretsPlan {
   if (!view.current) return plan;
   const disks = leftDisks(view);
   if (disks.length > 0) actions.push({ type: 'removeDisks', names: disks });
-  if (state.table('secret').size === 0 && view.wish === undefined) return plan;
+  if (state.table('secret').size === 0 && view.keyRequest === undefined) return plan;
   const change = keyAction(view);
   if (change !== undefined) actions.push(change);
   if (found.keys === undefined || found.keys.length === 0) return plan;

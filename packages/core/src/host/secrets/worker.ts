@@ -29,7 +29,7 @@ function purposeOf({ secret, missing }: WrapOrder): string {
 /** It leaves its driver alone until the cluster has a secret, or the host has or needs a key. */
 export class SecretWorker extends Worker<'secrets', SecretAction> {
   #found: FoundSecrets | undefined;
-  #wish: SecretsView['wish'];
+  #keyRequest: SecretsView['keyRequest'];
   readonly #invalid = new Map<number, string>();
   /** Failed actions, by type. */
   readonly #failed = new Attempts<{ readonly failure: string }>(RETRY);
@@ -60,7 +60,7 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
     if (input.type === 'secretsObserved') this.#found = input.found;
     else if (input.type === 'secretDone') this.#done(input.token, input.outcome, nowMs);
     else if (input.type === 'sealKeyWanted') {
-      this.#wish = { replaces: input.replaces ?? this.#wish?.replaces };
+      this.#keyRequest = { replaces: input.replaces ?? this.#keyRequest?.replaces };
       // The request waits for the result of an attempt.
       this.#failed.clear();
       this.#beforeWish = new Set(this.running.keys());
@@ -106,8 +106,8 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
     const { state, current, nowMs } = turn;
     const host = state.host(this.host.id);
     const found = this.#found;
-    const wish = this.#wish;
-    const isUsed = state.table('secret').size > 0 || host?.sealKeys !== undefined || wish !== undefined;
+    const keyRequest = this.#keyRequest;
+    const isUsed = state.table('secret').size > 0 || host?.sealKeys !== undefined || keyRequest !== undefined;
     const isIdle = !isUsed && found === undefined;
     this.#settledIn = isIdle ? state : undefined;
     if (isIdle || host === undefined) return;
@@ -118,7 +118,14 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
     }
     const invalid = this.#invalid;
     for (const id of invalid.keys()) if (id !== RECOVERY && state.host(id) === undefined) invalid.delete(id);
-    const { actions, writes, orders, announce } = reconcileSecrets({ state, current, host, found, wish, invalid });
+    const { actions, writes, orders, announce } = reconcileSecrets({
+      state,
+      current,
+      host,
+      found,
+      keyRequest,
+      invalid,
+    });
     for (const action of actions) this.#attempt(action, nowMs);
     this.#write(writes, nowMs);
     this.#share(orders, turn);

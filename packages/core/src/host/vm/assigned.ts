@@ -19,7 +19,7 @@ import { clearOrphan, isLeftOver, LEFT_OVER } from './orphans.ts';
 import { addAction, addLiveStep, type Pass, reportStatus } from './pass.ts';
 import { portsInUse } from './ports-in-use.ts';
 import { renamingStatus } from './renamed.ts';
-import { wishOf, withStartOrder } from './start-order.ts';
+import { startKeyOf, withStartOrder } from './start-order.ts';
 import { seenWhile } from './status.ts';
 import type { Step } from './step.ts';
 import { stopSecondsOf } from './stop-limit.ts';
@@ -137,7 +137,7 @@ function inOrder(pass: Pass, vm: Vm, found: ObservedVm | undefined, step: Step):
   if (action?.type !== 'stop' || action.timeoutSeconds === 0 || found?.process === undefined) return step;
   const isPlanned =
     action.unhealthy !== true && vm.power === 'running' && found.managed?.epoch === vm.assignment?.epoch;
-  if (isPlanned && vm.spec.after !== undefined) result.restarting.push([vm.uid, wishOf(vm)]);
+  if (isPlanned && vm.spec.after !== undefined) result.restarting.push([vm.uid, startKeyOf(vm)]);
   const sinceMs = input.stopWaits?.get(vm.uid) ?? input.nowMs;
   const first = stoppingFirst({ ...input, isInformed: true, waitedMs: input.nowMs - sinceMs }, vm);
   if (first.length > 0 || input.stopWaits?.has(vm.uid) === true) result.stopWaits.push([vm.uid, sinceMs]);

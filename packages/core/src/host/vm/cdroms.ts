@@ -14,30 +14,30 @@ interface Turn {
   readonly nowMs: number;
 }
 
-/** The step of a VM, with what its drives need. A drive keeps its image until the next one is on this host. */
+/** Adds the CD-ROMs to a start, or changes the media of a running guest. A drive keeps its image until the new one is on this host. */
 export function withCdroms(
   { state, hostId, backoff, nowMs }: Turn,
   vm: Vm,
-  found: ObservedVm | undefined,
+  observed: ObservedVm | undefined,
   step: Step,
 ): Step {
   if (bootOf(vm.spec.source) === undefined) return step;
   const wanted = cdromsOn(state, vm, hostId);
-  const cdroms = Array.from({ length: CDROMS }, (_, at) => wanted[at] ?? null);
+  const cdroms = Array.from({ length: CDROMS }, (_, drive) => wanted[drive] ?? null);
   if (step.action?.type === 'start') return { ...step, action: { ...step.action, cdroms } };
-  if (step.action !== undefined || found?.process === undefined || found.frozen === true) return step;
-  // The trouble of a guest matters more.
-  const saying = (hasFailed: boolean, message: string): Step =>
+  if (step.action !== undefined || observed?.process === undefined || observed.frozen === true) return step;
+  // In any phase but `running`, the status already has a reason, which is more important than a CD-ROM.
+  const withCdromStatus = (hasFailed: boolean, message: string): Step =>
     step.seen.phase === 'running'
       ? { ...step, seen: { ...step.seen, reason: hasFailed ? CDROM_FAILED : CHANGING_CDROM, message } }
       : step;
   if (wanted.includes(undefined)) {
     const blocker = imageBlocker(state, vm, hostId);
-    return saying(blocker?.phase === 'failed', blocker?.message ?? '');
+    return withCdromStatus(blocker?.phase === 'failed', blocker?.message ?? '');
   }
-  if (cdroms.every((id, at) => id === (found.cdroms?.[at] ?? null))) return step;
+  if (cdroms.every((id, drive) => id === (observed.cdroms?.[drive] ?? null))) return step;
   const action: DriverAction = { type: 'insert', name: vm.name, uid: vm.uid, cdroms };
   const attempt = backoff.attempt(vm.name, 'insert', purposeOf(action));
-  const next = saying(attempt?.failure !== undefined, attempt?.failure?.message ?? 'changes its CD-ROMs');
+  const next = withCdromStatus(attempt?.failure !== undefined, attempt?.failure?.message ?? 'changes its CD-ROMs');
   return attempt === undefined || nowMs >= attempt.notBeforeMs ? { ...next, action } : next;
 }

@@ -4,7 +4,7 @@ import { backoffDelay } from '../../base/backoff.ts';
 import { restartOf } from '../../model/vm/care.ts';
 import type { Restart } from '../../model/vm/health.ts';
 import { POWERED_OFF, standstillOf } from '../../model/vm/run-state.ts';
-import { type Vm, wishGeneration } from '../../model/vm/vm.ts';
+import { requestedGeneration, type Vm } from '../../model/vm/vm.ts';
 import type { LastExit, ObservedVm } from '../../ports/driver.ts';
 import { BACKOFF_RESET_MS } from './backoff.ts';
 
@@ -32,7 +32,7 @@ export function exitText(exit: LastExit): string {
 export function endOf(vm: Vm, observed: ObservedVm): LastExit | undefined {
   const { managed, lastExit } = observed;
   if (managed === undefined || managed.restarts !== vm.restarts) return undefined;
-  return (managed.startedGeneration ?? 0) >= wishGeneration(vm) ? lastExit : undefined;
+  return (managed.startedGeneration ?? 0) >= requestedGeneration(vm) ? lastExit : undefined;
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Gives a running guest its changed keys through its agent, or says that it still has the earlier ones. */
 import { CHANGING_KEYS, KEYS_PENDING, setsKeysAtBoot, wantedKeys } from '../../model/vm/guest-keys.ts';
-import { type Vm, wishGeneration } from '../../model/vm/vm.ts';
+import { requestedGeneration, type Vm } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import type { Step } from './step.ts';
@@ -18,7 +18,7 @@ function hasBootedSince(
 ): boolean | undefined {
   if (managed === undefined || (managed.startedGeneration ?? 0) < generation) return false;
   if (vm.arrival?.epoch !== managed.epoch) return true;
-  return managed.restarts > restarts || wishGeneration(vm) >= generation ? true : undefined;
+  return managed.restarts > restarts || requestedGeneration(vm) >= generation ? true : undefined;
 }
 
 /** The step of a VM, with what its keys need. Each process is asked: its disk may be older, and its cloud-init off. */

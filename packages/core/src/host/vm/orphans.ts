@@ -40,7 +40,7 @@ export function reconcileObserved(pass: Pass, found: ObservedVm): void {
   if (vm === undefined || vm.uid !== found.managed?.uid || !inForce(state, 3)) return;
   const host = state.host(hostId);
   if (host !== undefined && isBackHome(state, vm, host)) {
-    pass.result.back.push({ type: 'vmDataFound', hostId, name: vm.name, uid: vm.uid });
+    pass.result.dataFound.push({ type: 'vmDataFound', hostId, name: vm.name, uid: vm.uid });
   }
 }
 

@@ -61,7 +61,7 @@ export type VmDataFound = Extract<Command, { type: 'vmDataFound' }>;
 /** Result of a reconciliation. */
 export interface Reconciliation {
   /** VMs without a host whose files are here, on their former host, and VMs whose files are newer than the state. */
-  readonly back: readonly (VmDataFound | Exclude<LostChanges, 'unsure'>)[];
+  readonly dataFound: readonly (VmDataFound | Exclude<LostChanges, 'unsure'>)[];
   readonly actions: readonly DriverAction[];
   /** Frozen VMs that may be thawed, by name. They may have an action in progress. */
   readonly thaw: readonly string[];
@@ -136,7 +136,7 @@ export function beginPass(input: ReconcileInput): Pass {
     removed: [],
     built: [],
     live: [],
-    back: [],
+    dataFound: [],
     ports: [],
     confirmed: [],
     sources: [],

@@ -26,7 +26,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   for (const vm of state.vmsMovingTo(hostId)) reconcileIncoming(pass, vm);
   for (const found of observed) reconcileObserved(pass, found);
   for (const changes of pass.lost.values())
-    if (changes !== 'unsure' && inForce(state, 7)) pass.result.back.push(changes);
+    if (changes !== 'unsure' && inForce(state, 7)) pass.result.dataFound.push(changes);
   pass.result.unwanted.push(...unwantedBuilds(state, hostId, inFlight));
   return pass.result;
 }

@@ -26,7 +26,7 @@ const FAILING: ReadonlySet<VmPhase> = new Set(['pending', 'unhealthy', 'failed',
 /** The wait before one start. A new daemon begins it again. */
 export interface StartWait {
   /** The request and the assignment that it is for. */
-  readonly wish: string;
+  readonly startKey: string;
   /** Monotonic. The time limit counts from here. */
   readonly sinceMs: number;
   /** Index of the first current state during the wait. */
@@ -62,7 +62,7 @@ function limitMs({ spec }: Vm): number {
 }
 
 /** The request and the assignment that a start is for. */
-export function wishOf({ assignment, poweredGeneration, restarts }: Vm): string {
+export function startKeyOf({ assignment, poweredGeneration, restarts }: Vm): string {
   return `${assignment?.epoch}/${poweredGeneration}/${restarts}`;
 }
 
@@ -109,7 +109,7 @@ function isFailing(state: ClusterState, vm: Vm): boolean {
 function unready(moment: Moment, vm: Vm, index: number | undefined): Skipped[] {
   const { state, restarting } = moment.input;
   // The guest has run without a failing predecessor until now, so a wait would only turn its restart into an outage.
-  const isRestart = restarting?.get(vm.uid) === wishOf(vm);
+  const isRestart = restarting?.get(vm.uid) === startKeyOf(vm);
   return predecessorNames(vm.name, vm.spec).flatMap((name): Skipped[] => {
     const one = vmOrSet(state, name);
     if (one === undefined || one.deleting) return [{ name, why: 'missing' }];
@@ -140,14 +140,14 @@ export function withStartOrder(moment: Moment, vm: Vm, step: Step): { readonly s
   const { state, nowMs, isAlone, startWaits } = moment.input;
   const last = startWaits?.get(vm.uid);
   if (step.action?.type !== 'start' || (vm.spec.after === undefined && last === undefined)) return { step };
-  const wish = wishOf(vm);
-  const known = last?.wish === wish && last.isUsed !== true ? last : undefined;
+  const startKey = startKeyOf(vm);
+  const known = last?.startKey === startKey && last.isUsed !== true ? last : undefined;
   const index = known?.index ?? (isAlone === true ? undefined : state.index);
   const skipped = unready(moment, vm, index);
   const awaited = skipped.filter(({ why }) => why === 'late').map(({ name }) => name);
   const queue = queueOf(moment, vm, awaited, known?.queue);
   const sinceMs = known === undefined || [...queue.values()].includes(true) ? nowMs : known.sinceMs;
-  const wait = { wish, sinceMs, index, queue };
+  const wait = { startKey, sinceMs, index, queue };
   if (awaited.length === 0 || nowMs >= sinceMs + limitMs(vm)) return { step, wait: { ...wait, skipped } };
   const message = `waits for ${awaited.join(', ')} to get ready, for at most ${limitMs(vm) / 1000} s`;
   const seen: Seen = {
@@ -178,7 +178,7 @@ export function withOrderStatus({ input }: Moment, vm: Vm, status: VmStatus): Vm
   const readyIndex = isServing ? readyIndexOf(state, vm) : undefined;
   const isSameRun = status.pid === vm.status.pid;
   const wait = startWaits?.get(vm.uid);
-  const ofStart = wait?.wish === wishOf(vm) ? wait.skipped : undefined;
+  const ofStart = wait?.startKey === startKeyOf(vm) ? wait.skipped : undefined;
   const skipped = status.pid === undefined ? undefined : (ofStart ?? (isSameRun ? vm.status.skipped : undefined));
   if (readyIndex === undefined && skipped === undefined) return status;
   return {

@@ -174,7 +174,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       stopWaits: this.#order.stopWaits,
       freezeWaits: this.#freezeWaits,
     });
-    const { actions, thaw, reports, removed, built, live, back, ports, sources, unwanted } = result;
+    const { actions, thaw, reports, removed, built, live, dataFound, ports, sources, unwanted } = result;
     this.#order.remember(result, state, this.host.id, observed);
     if (result.freezeWaits.length + this.#freezeWaits.size > 0) this.#freezeWaits = new Map(result.freezeWaits);
     this.#thaw(thaw, lease.untilMs);
@@ -192,7 +192,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       const part = reports.slice(at, at + REPORTS_PER_COMMAND);
       this.host.offer(`vmReport/${at}`, { type: 'vmReport', hostId: this.host.id, reports: part });
     }
-    for (const command of [...removed, ...back, ...ports, ...sources, ...built, ...live, ...result.confirmed]) {
+    for (const command of [...removed, ...dataFound, ...ports, ...sources, ...built, ...live, ...result.confirmed]) {
       this.host.offer(`${command.type}/${command.uid}`, command);
     }
   }

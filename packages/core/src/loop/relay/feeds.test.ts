@@ -24,7 +24,7 @@ t.test(
       subscribe(id, id === 100 ? 990 : 0);
       feeds.offer(id, log.length);
     }
-    feeds.hurry(100, log.length);
+    feeds.sendNow(100, log.length);
     const done: number[] = [];
     let mostEntries = 0;
     for (let tick = 0; tick < 60; tick++) {
@@ -57,7 +57,7 @@ t.test('hundreds of agents get new entries only when they ask', async (t) => {
     } as never);
     for (let id = 1; id <= agents; id++)
       feeds.subscribe(id, { type: 'subscribe', applied: 0, wants: 'next', beat: 0, read: '' });
-    feeds.hurry(99, 1);
+    feeds.sendNow(99, 1);
     feeds.tick(0);
     return sent;
   };
@@ -79,7 +79,7 @@ function relay() {
   } as never);
   const ask = (id: number, applied: number) => {
     feeds.subscribe(id, { type: 'subscribe', applied, wants: 'next', beat: 0, read: '' });
-    feeds.hurry(id, 100_000);
+    feeds.sendNow(id, 100_000);
   };
   return { feeds, sent, ask };
 }
@@ -134,7 +134,7 @@ t.test('a relay sends 20 feeds in a tick, in the order in which agents have aske
 });
 
 t.test('a snapshot replaces a long backlog only when a grant has waited for it, and the state is small', async (t) => {
-  const secondsUntilSnapshot = (stateKb: number, wait: 'granted' | 'hurry'): number | undefined => {
+  const secondsUntilSnapshot = (stateKb: number, wait: 'granted' | 'sendNow'): number | undefined => {
     const sent: string[] = [];
     const feeds = new Feeds({
       transport: { send: (_to: number, { type }: FeedMessage) => sent.push(type) },
@@ -157,5 +157,5 @@ t.test('a snapshot replaces a long backlog only when a grant has waited for it, 
   };
   t.equal(secondsUntilSnapshot(100, 'granted'), 11);
   t.equal(secondsUntilSnapshot(1_600, 'granted'), undefined, 'the state has more than half of the bytes');
-  t.equal(secondsUntilSnapshot(100, 'hurry'), undefined, 'a read does not cost the agent its lease');
+  t.equal(secondsUntilSnapshot(100, 'sendNow'), undefined, 'a read does not cost the agent its lease');
 });

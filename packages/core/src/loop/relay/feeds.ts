@@ -142,7 +142,7 @@ export class Feeds {
   }
 
   /** An agent waits for the log up to `index`, or else for its proposal. */
-  hurry(id: NodeId, index?: LogIndex): void {
+  sendNow(id: NodeId, index?: LogIndex): void {
     const feed = this.#feeds.get(id);
     if (feed === undefined) return;
     if (index === undefined) feed.awaitedUntilMs = this.#nowMs + PROPOSAL_MS;
@@ -156,7 +156,7 @@ export class Feeds {
     if (feed === undefined) return;
     if (feed.applied >= feed.granted) feed.lacksSinceMs = this.#nowMs;
     feed.granted = index;
-    this.hurry(id, index);
+    this.sendNow(id, index);
   }
 
   /** An agent should get the log up to `index`, but nothing waits for that. */

@@ -74,7 +74,7 @@ export class Gathering {
       this.#parts.transport.send(id, { type: 'confirm', beat, read, index, leader });
       this.#feeds.probe(id);
       if (read === '') this.#feeds.offer(id, index);
-      else this.#feeds.hurry(id, index);
+      else this.#feeds.sendNow(id, index);
     }
   }
 }

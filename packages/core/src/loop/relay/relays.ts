@@ -103,7 +103,7 @@ export class Relays {
   }
 
   #proposed(from: NodeId, message: MsgProp): Extract<PeerMessage, { type: 'raft' }> | undefined {
-    this.#feeds.hurry(from);
+    this.#feeds.sendNow(from);
     const { intake } = this;
     if (intake === undefined) return { type: 'raft', message };
     const entries = message.entries.filter(

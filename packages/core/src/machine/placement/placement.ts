@@ -7,7 +7,7 @@ import { type Vm, vmPriority } from '../../model/vm/vm.ts';
 import { awaitsTakeOver, isDisposable } from '../../model/volume/vm-data.ts';
 import { aboutVm } from '../about.ts';
 import type { Entry } from '../kind.ts';
-import { guaranteeAgainst } from '../project/quota.ts';
+import { protectingGuarantee } from '../project/quota.ts';
 import { withoutVms } from '../state/occupancy.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
@@ -96,7 +96,7 @@ export function applyVmPreempt(tx: Transaction, command: PlacementCommand<'vmPre
     victims.set(other.name, other);
   }
   const others = [...victims.values()];
-  const guarantee = guaranteeAgainst(tx.state, vm, others);
+  const guarantee = protectingGuarantee(tx.state, vm, others);
   if (guarantee !== undefined) {
     const names = others.map(({ name }) => name).join(', ');
     const message = `VM ${names} cannot be preempted for ${vm.name}: ${guarantee}. Decide again`;

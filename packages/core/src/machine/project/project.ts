@@ -26,7 +26,7 @@ import { approvedAfter, approvedText } from './approved.ts';
 import type { ProjectCommand } from './commands.ts';
 import { findProject } from './find.ts';
 import { clearLeftovers } from './leftovers.ts';
-import { amountText, countedUse, freedBy, QUOTA_WORDS } from './quota.ts';
+import { amountText, countedUse, deletableText, QUOTA_WORDS } from './quota.ts';
 
 function about(name: string): { kind: 'project'; name: string } {
   return { kind: 'project', name };
@@ -82,7 +82,7 @@ function refusalOf(state: ClusterState, name: string, before: Quotas, after: Quo
     // A failover or an upgrade can leave a project beyond a maximum. Its settings must stay changeable then.
     const isLowered = (maximum ?? 0) < (before[resource]?.maximum ?? Number.POSITIVE_INFINITY);
     if (maximum !== undefined && used[resource] > maximum && (isLowered || !inForce(state, 6))) {
-      const message = `project ${name} has ${amountText(resource, used[resource])}, and cannot be given a maximum of ${amountText(resource, maximum)}: delete ${freedBy(state, name, resource)} of it first`;
+      const message = `project ${name} has ${amountText(resource, used[resource])}, and cannot be given a maximum of ${amountText(resource, maximum)}: delete ${deletableText(state, name, resource)} of it first`;
       return no(ERROR_CODES.refused, message, { name, resource, used: used[resource], maximum });
     }
     if (guaranteed <= (before[resource]?.guaranteed ?? 0)) continue;

@@ -24,7 +24,7 @@ import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 import { findProject } from './find.ts';
 
-/** A maximum that a request would exceed. */
+/** A quota that a request would exceed. */
 export interface Excess {
   readonly resource: QuotaResource;
   readonly maximum: number;
@@ -68,35 +68,35 @@ export function countedUse(state: ClusterState, project: string): ProjectUse {
   return { ...use, used: { ...use.used, diskMib: use.used.diskMib - use.detachedMib }, detachedMib: 0 };
 }
 
-/** The maxima that are exceeded when `asked` is added to `used`. Resources that are not asked for never count. */
+/** The quotas that are exceeded when `asked` is added to `used`. Resources that are not asked for never count. */
 export function excesses(quotas: Quotas, used: Amounts, asked: Amounts): Excess[] {
-  const found: Excess[] = [];
+  const exceeded: Excess[] = [];
   for (const resource of QUOTA_RESOURCES) {
     const maximum = quotas[resource]?.maximum;
     if (maximum === undefined || asked[resource] <= 0 || used[resource] + asked[resource] <= maximum) continue;
-    found.push({ resource, maximum, used: used[resource], asked: asked[resource] });
+    exceeded.push({ resource, maximum, used: used[resource], asked: asked[resource] });
   }
-  return found;
+  return exceeded;
 }
 
 /** `project shop may have 8 vcpu, has 6, and 4 more were asked for`. */
-function excessText(project: string, found: readonly Excess[]): string {
-  const parts = found.map(
+function excessText(project: string, exceeded: readonly Excess[]): string {
+  const parts = exceeded.map(
     ({ resource, maximum, used, asked }) =>
       `${amountText(resource, maximum)} at most, has ${settingText(resource, used)}, and ${settingText(resource, asked)} more ${asked === 1 ? 'is' : 'are'} asked for`,
   );
   return `project ${project} may have ${parts.join('; and ')}`;
 }
 
-function raiseText(project: string, found: readonly Excess[]): string {
-  const settings = found.map(
+function raiseText(project: string, exceeded: readonly Excess[]): string {
+  const settings = exceeded.map(
     ({ resource, used, asked }) => `${QUOTA_WORDS[resource]}=${settingText(resource, used + asked)}`,
   );
   return `n3xctl project set ${project} ${settings.join(' ')}`;
 }
 
-/** The things that a project's members can delete to free a resource. */
-export function freedBy(state: ClusterState, project: string, resource: QuotaResource): string {
+/** What a project's members can delete to free a resource, such as `VMs or volumes`. */
+export function deletableText(state: ClusterState, project: string, resource: QuotaResource): string {
   const { detachedMib } = countedUse(state, project);
   if (resource === 'snapshotMib') return 'snapshots or schedules';
   if (resource !== 'diskMib') return 'VMs';
@@ -104,22 +104,22 @@ export function freedBy(state: ClusterState, project: string, resource: QuotaRes
   return detachedMib === 0 ? `${others} or volumes` : `${others} or detached volumes (${formatSizeMib(detachedMib)})`;
 }
 
-/** `failed` begins the message. `name` is the object of the request. */
+/** The refusal of a request about `name`. Its message begins with `failed`, such as `VM web cannot be created`. */
 function refusal(
   state: ClusterState,
   project: string,
   name: string,
   failed: string,
-  found: readonly Excess[],
+  exceeded: readonly Excess[],
 ): Verdict {
-  const things = [...new Set(found.map(({ resource }) => freedBy(state, project, resource)))].join(' and ');
+  const things = [...new Set(exceeded.map(({ resource }) => deletableText(state, project, resource)))].join(' and ');
   const wayOut = `Delete ${things} of ${project}, or ask an admin to raise it`;
-  const message = `${failed}: ${excessText(project, found)}. ${wayOut}: ${raiseText(project, found)}`;
-  return no(ERROR_CODES.refused, message, { name, project, quota: found.map((excess) => ({ ...excess })) });
+  const message = `${failed}: ${excessText(project, exceeded)}. ${wayOut}: ${raiseText(project, exceeded)}`;
+  return no(ERROR_CODES.refused, message, { name, project, quota: exceeded.map((excess) => ({ ...excess })) });
 }
 
 /**
- * Why a VM cannot become `after` under the quotas of its project; undefined when it can. `before` is the current VM,
+ * Refuses to create or change a VM if the result, `after`, exceeds its project's quotas. `before` is the current VM,
  * absent for a new one. `what` completes the message, as in `be created`. `taken` are the detached volumes that it gets.
  */
 export function quotaRefusal(
@@ -129,9 +129,11 @@ export function quotaRefusal(
   what: string,
   taken: readonly StoredVolume[] = [],
 ): Verdict | undefined {
-  const found = growthExcesses(state, before, after, taken);
+  const exceeded = growthExcesses(state, before, after, taken);
   const { name } = after;
-  return found.length === 0 ? undefined : refusal(state, projectOf(name), name, `VM ${name} cannot ${what}`, found);
+  return exceeded.length === 0
+    ? undefined
+    : refusal(state, projectOf(name), name, `VM ${name} cannot ${what}`, exceeded);
 }
 
 /** Volumes and snapshots that a request adds to a project, or changes there. */
@@ -143,7 +145,7 @@ export interface DataGrowth {
 }
 
 /**
- * Why the project of the VM `owner`, which may be gone, cannot have more data; undefined when it can. `failed` begins
+ * Refuses volumes or snapshots that exceed the quotas of a project. `owner` names their VM, which may be deleted. `failed` begins
  * the message. Formats before 6 have no such limit.
  */
 export function dataRefusal(
@@ -156,8 +158,8 @@ export function dataRefusal(
   const quotas = findProject(state, project)?.quotas;
   if (quotas === undefined || !inForce(state, 6)) return undefined;
   const changed = plus(volumesUse(state, project, after), volumesUse(state, project, before), -1);
-  const found = excesses(quotas, countedUse(state, project).used, plus(changed, { ...NO_AMOUNTS, ...adds }, 1));
-  return found.length === 0 ? undefined : refusal(state, project, owner, failed, found);
+  const exceeded = excesses(quotas, countedUse(state, project).used, plus(changed, { ...NO_AMOUNTS, ...adds }, 1));
+  return exceeded.length === 0 ? undefined : refusal(state, project, owner, failed, exceeded);
 }
 
 /** The sizes of volumes, and the room for the snapshots that their schedules have yet to take. */
@@ -172,13 +174,13 @@ function volumesUse(state: ClusterState, project: string, volumes: readonly (VmV
   return { ...NO_AMOUNTS, diskMib, snapshotMib };
 }
 
-/** Why a project is beyond its maximum of disk, as text; undefined when it is within it. */
-export function beyondDiskText(state: ClusterState, project: string): string | undefined {
+/** The message for a project that exceeds its disk quota; undefined if it does not. */
+export function overDiskQuotaText(state: ClusterState, project: string): string | undefined {
   const maximum = findProject(state, project)?.quotas.diskMib?.maximum;
   const { diskMib } = countedUse(state, project).used;
   if (maximum === undefined || diskMib <= maximum || !inForce(state, 6)) return undefined;
   const raise = raiseText(project, [{ resource: 'diskMib', maximum, used: diskMib, asked: 0 }]);
-  return `project ${project} may have ${amountText('diskMib', maximum)} at most, and has ${formatSizeMib(diskMib)}. Delete ${freedBy(state, project, 'diskMib')} of ${project}, or ask an admin to raise it: ${raise}`;
+  return `project ${project} may have ${amountText('diskMib', maximum)} at most, and has ${formatSizeMib(diskMib)}. Delete ${deletableText(state, project, 'diskMib')} of ${project}, or ask an admin to raise it: ${raise}`;
 }
 
 /**
@@ -196,17 +198,17 @@ export function setQuotaExcess(
   const asked = specUse(spec);
   let { used } = countedUse(state, project);
   for (let allowed = 0; allowed < count; allowed++) {
-    const found = excesses(quotas, used, asked);
-    if (found.length > 0) {
-      const wayOut = `Ask an admin to raise it: ${raiseText(project, found)}`;
-      return { allowed, message: `waits for quota in its project: ${excessText(project, found)}. ${wayOut}` };
+    const exceeded = excesses(quotas, used, asked);
+    if (exceeded.length > 0) {
+      const wayOut = `Ask an admin to raise it: ${raiseText(project, exceeded)}`;
+      return { allowed, message: `waits for quota in its project: ${excessText(project, exceeded)}. ${wayOut}` };
     }
     used = plus(used, asked, 1);
   }
   return undefined;
 }
 
-/** The maxima that are exceeded when a VM grows from `before` to `after`. `taken` are the detached volumes that it gets. */
+/** The quotas that are exceeded when a VM grows from `before` to `after`. `taken` are the detached volumes that it gets. */
 export function growthExcesses(
   state: ClusterState,
   before: Vm | undefined,
@@ -221,39 +223,40 @@ export function growthExcesses(
     snapshotMib: volumesUse(state, project, vmVolumes(vm)).snapshotMib,
   });
   const counted = taken.filter(({ formerVm }) => inForce(state, 6) && projectOf(formerVm) === project);
-  const had = plus(before === undefined ? NO_AMOUNTS : useOf(before), volumesUse(state, project, counted), 1);
-  return excesses(quotas, countedUse(state, project).used, plus(useOf(after), had, -1));
+  const usedBefore = plus(before === undefined ? NO_AMOUNTS : useOf(before), volumesUse(state, project, counted), 1);
+  return excesses(quotas, countedUse(state, project).used, plus(useOf(after), usedBefore, -1));
 }
 
-/** Why a VM that turned out larger than requested is held, in one line. Before format 7, a rule compares this text. */
-export function heldText(state: ClusterState, vmName: string, found: readonly Excess[]): string {
+/** The message for a VM that may not start because its build exceeds a quota. Before format 7, a rule compares this text. */
+export function heldText(state: ClusterState, vmName: string, exceeded: readonly Excess[]): string {
   const project = projectOf(vmName);
   const wayOut = inForce(state, 6) ? 'start it again after an admin has run' : 'raise it and start the VM again';
-  return `turned out larger than was asked for: ${excessText(project, found)}; ${wayOut}: ${raiseText(project, found)}`;
+  return `turned out larger than was asked for: ${excessText(project, exceeded)}; ${wayOut}: ${raiseText(project, exceeded)}`;
 }
 
 /**
  * The guarantee that protects `victims` from being preempted for `vm`, as text; undefined when there is none. VMs in
- * the same project as `vm` are never protected. Others are, if their project would fall below its guarantee. `going`
+ * the same project as `vm` are never protected. Others are, if their project would fall below its guarantee. `preempted`
  * are VMs that are already being preempted.
  */
-export function guaranteeAgainst(
+export function protectingGuarantee(
   state: ClusterState,
   vm: Vm,
   victims: readonly Vm[],
-  going: readonly Vm[] = [],
+  preempted: readonly Vm[] = [],
 ): string | undefined {
-  let lost: Map<string, Amounts> | undefined;
+  let lostByProject: Map<string, Amounts> | undefined;
   const own = projectOf(vm.name);
   for (const victim of victims) {
     const project = projectOf(victim.name);
     if (project === own || !stands(victim) || !hasGuarantee(findProject(state, project))) continue;
-    lost ??= new Map();
-    lost.set(project, plus(lost.get(project) ?? NO_USE.used, quotaUse(victim), 1));
+    lostByProject ??= new Map();
+    lostByProject.set(project, plus(lostByProject.get(project) ?? NO_USE.used, quotaUse(victim), 1));
   }
-  for (const [project, amounts] of lost ?? []) {
+  for (const [project, amounts] of lostByProject ?? []) {
     let { standing } = state.indexes.projectUse(project);
-    for (const other of going) if (projectOf(other.name) === project) standing = plus(standing, quotaUse(other), -1);
+    for (const other of preempted)
+      if (projectOf(other.name) === project) standing = plus(standing, quotaUse(other), -1);
     for (const resource of QUOTA_RESOURCES) {
       const guaranteed = findProject(state, project)?.quotas[resource]?.guaranteed ?? 0;
       const kept = standing[resource] - amounts[resource];

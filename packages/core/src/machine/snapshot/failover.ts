@@ -21,7 +21,7 @@ import { loadsWithout } from '../move/moving.ts';
 import { assign } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import { describeMisfit } from '../placement/fit-text.ts';
-import { beyondDiskText } from '../project/quota.ts';
+import { overDiskQuotaText } from '../project/quota.ts';
 import { isReadyOn } from '../standby/readiness.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -78,7 +78,7 @@ function mayRunProblem(state: ClusterState, vm: Vm): string | undefined {
  */
 function quotaProblem(state: ClusterState, { name, assignment }: Vm): string | undefined {
   if (state.host(assignment?.hostId)?.reachable !== true) return undefined;
-  return beyondDiskText(state, projectOf(name));
+  return overDiskQuotaText(state, projectOf(name));
 }
 
 /** A failover that `apply` would carry out, or its reason to refuse. */

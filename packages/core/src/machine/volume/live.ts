@@ -7,11 +7,11 @@ import { isArriving } from '../../model/move/live.ts';
 import {
   isHalted,
   isRenaming,
+  requestedGeneration,
   type Vm,
   type Volume,
   vmFailover,
   vmVolumes,
-  wishGeneration,
 } from '../../model/vm/vm.ts';
 import { lateVolumes } from '../../model/volume/hot-plug.ts';
 import { DEFAULT_POOL } from '../../model/volume/volume.ts';
@@ -60,7 +60,7 @@ export function keptRunning(before: Vm, after: Vm, runner: string, uid: string):
     ...after,
     // The first volume changes the default, but a process keeps the rule that it was started under.
     spec: vmFailover(spec) === failover ? spec : { ...spec, failover },
-    poweredGeneration: wishGeneration(before),
+    poweredGeneration: requestedGeneration(before),
     revision: { ...revision, live: { runner, volumes: [...lateVolumes(before, runner), uid] } },
   };
 }

@@ -1,7 +1,7 @@
 /** Decides from the log whether anything of a VM may be writing to its volumes. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { type Vm, type VmPhase, vmVolumes, wishGeneration } from '../../model/vm/vm.ts';
+import { requestedGeneration, type Vm, type VmPhase, vmVolumes } from '../../model/vm/vm.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -13,7 +13,7 @@ const MAY_WRITE: ReadonlySet<VmPhase> = new Set<VmPhase>(['starting', 'running',
 /** Whether the last report says that the VM is stopped, and comes from after the last request to start or stop it. */
 export function hasConfirmedStop(vm: Vm): boolean {
   const { status } = vm;
-  return status.phase === 'stopped' && status.observedGeneration >= wishGeneration(vm);
+  return status.phase === 'stopped' && status.observedGeneration >= requestedGeneration(vm);
 }
 
 /** Why a VM's volumes must not be touched now, according to its last report. */

@@ -6,8 +6,8 @@ import { type Vm, vmVolumes } from './vm.ts';
 /** Reason in the status of a VM that the fencing watchdog has frozen. */
 export const FROZEN = 'Frozen';
 
-/** What a frozen process depends on, as text. */
-function wishOf(vm: Vm): string {
+/** The generation, restarts and volumes of a VM as one text, stored as `takenFrom.wish`. A change of it rules out a thaw. */
+function fingerprintOf(vm: Vm): string {
   return [vm.generation, vm.restarts, ...vmVolumes(vm).map(({ uid }) => uid)].join(' ');
 }
 
@@ -17,7 +17,7 @@ export function takenFrom(vm: Vm): Vm['takenFrom'] {
   const runsOn = moving === undefined || moveOf(vm)?.live !== undefined;
   const mayGoOn = assignment !== null && runsOn && power === 'running';
   return mayGoOn && vmVolumes(vm).every(({ created }) => created) && status.halt === undefined
-    ? { ...assignment, wish: wishOf(vm) }
+    ? { ...assignment, wish: fingerprintOf(vm) }
     : undefined;
 }
 
@@ -27,10 +27,10 @@ export function takenFrom(vm: Vm): Vm['takenFrom'] {
  */
 export function formerEpoch(vm: Vm, hostId: number): number | undefined {
   const former = vm.takenFrom;
-  return former?.hostId === hostId && former.wish === wishOf(vm) && !vm.deleting ? former.epoch : undefined;
+  return former?.hostId === hostId && former.wish === fingerprintOf(vm) && !vm.deleting ? former.epoch : undefined;
 }
 
-/** Index of the entry that gave the VM its host; 0 without one. It is later than the epoch if the VM went back, or moved live. */
+/** Index of the entry that gave the VM its host; 0 without one. It is later than the epoch if the VM went back, or migrated live. */
 export function assignedAt({ assignment, decision }: Vm): number {
   return assignment === null ? 0 : Math.max(assignment.epoch, decision?.index ?? 0);
 }

@@ -514,7 +514,7 @@ export function isDisposableSpec(spec: VmSpec): boolean {
 }
 
 /** Generation at which the user last asked it to run. Exits of processes from before that no longer count. */
-export function wishGeneration(vm: Pick<Vm, 'poweredGeneration'>): number {
+export function requestedGeneration(vm: Pick<Vm, 'poweredGeneration'>): number {
   return vm.poweredGeneration ?? 1;
 }
 
@@ -522,7 +522,7 @@ export function wishGeneration(vm: Pick<Vm, 'poweredGeneration'>): number {
 export function isHalted(vm: Vm): boolean {
   const { halt } = vm.status;
   if (halt === undefined || vm.power !== 'running') return false;
-  return halt.restarts === vm.restarts && halt.generation >= wishGeneration(vm);
+  return halt.restarts === vm.restarts && halt.generation >= requestedGeneration(vm);
 }
 
 /** The spec with these volumes. That of a user's own flake has none, and stays as it is. */
