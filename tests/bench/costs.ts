@@ -39,7 +39,7 @@ function usedMs(): number {
 async function serve(): Promise<void> {
   const data = new Uint8Array(1_024);
   const { self, transport } = await side(SERVER, (from, message) => {
-    const length = message.type === 'follow' ? message.beat : 0;
+    const length = message.type === 'subscribe' ? message.beat : 0;
     const entries = Array.from({ length }, (_, at) => ({ type: 'normal', term: 1, index: at + 1, data }) as const);
     transport.send(from, { type: 'feed', term: 1, after: 0, entries });
   });
@@ -80,7 +80,7 @@ export async function benchCosts(): Promise<Figure[]> {
   };
   const beats = (kib: number) =>
     cost(AGENTS * ROUNDS, async () => {
-      const beat: PeerMessage = { type: 'follow', applied: 0, wants: 'next', beat: kib, read: '' };
+      const beat: PeerMessage = { type: 'subscribe', applied: 0, wants: 'next', beat: kib, read: '' };
       for (let number = 0; number < ROUNDS; number++) await inTurn((transport) => transport.send(SERVER, beat));
     });
   try {

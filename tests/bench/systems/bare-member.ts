@@ -47,7 +47,7 @@ const store = await openStore(join(directory, `bare${id}`), {
     const applied = writes.at(-1)?.token ?? 0;
     if (writes.some(({ outcome }) => !outcome.ok)) throw new Error('a write has failed');
     if (id === 1) stored(id, applied);
-    else transport.send(1, { type: 'follow', applied, wants: 'next', beat: 0, read: '' });
+    else transport.send(1, { type: 'subscribe', applied, wants: 'next', beat: 0, read: '' });
   },
 });
 await store.load();
@@ -61,7 +61,7 @@ const transport = new Libp2pTransport({
   log: () => undefined,
   onMessage: (from, message) => {
     if (message.type === 'feed') write(message.entries);
-    else if (message.type === 'follow') stored(from, message.applied);
+    else if (message.type === 'subscribe') stored(from, message.applied);
   },
   onPeer: () => {
     if (++peers === FOLLOWERS.length) process.send?.('connected');
