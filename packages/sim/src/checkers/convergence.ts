@@ -168,10 +168,10 @@ function whyVmNotAsAsked(world: World, state: ClusterState, vm: Vm, restarts: Re
   if (reason === NO_ROOM && where.length === 0) return whyHasRoom(state, vm);
   if (isHalted(vm)) return where.length === 0 ? restarts.whyNotHalted(vm) : 'is halted but running';
   // A VM that n3x must not touch has the same name on that host. Users must decide about it.
-  const isInTheWay = reason === 'NotManaged' && world.hostById(vm.assignment?.hostId ?? 0)?.driver.hasOther(vm.name);
+  const isInTheWay = reason === 'NotManaged' && world.hostById(vm.assignment?.hostId)?.driver.hasOther(vm.name);
   if (isInTheWay === true && where.length === 0) return undefined;
   // Users have left its host on a system that runs no guest.
-  if (world.hostById(vm.assignment?.hostId ?? 0)?.driver.bootsGuests === false) return undefined;
+  if (world.hostById(vm.assignment?.hostId)?.driver.bootsGuests === false) return undefined;
   // No host can start it, but it must say so.
   if (phase === 'failed' && reason === 'RestoreFailed' && where.length === 0 && hasLostOrigin(world, state, vm))
     return undefined;

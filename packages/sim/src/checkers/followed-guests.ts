@@ -56,11 +56,7 @@ export class Processes {
   }
 
   #on(hostId: number | undefined): MicroVm[] {
-    const all = [
-      ...(this.#world()
-        .hostById(hostId ?? 0)
-        ?.driver.vms.values() ?? []),
-    ];
+    const all = [...(this.#world().hostById(hostId)?.driver.vms.values() ?? [])];
     return all.filter(({ process }) => process !== undefined);
   }
 

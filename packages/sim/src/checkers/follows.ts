@@ -359,7 +359,7 @@ export class FollowRules implements WorldObserver {
   /** The machine of a member, with its part in the newest rollout of a commit. Undefined if users have interfered. */
   #partOf(state: ClusterState, { id }: Commit, name: string) {
     const host = state.hostByName(name);
-    const machine = this.#world().hostById(host?.id ?? 0);
+    const machine = this.#world().hostById(host?.id);
     const isMember = host?.membership === 'voter' || host?.membership === 'learner';
     if (!isMember || machine?.isRetired !== false || this.#touched.has(name)) return undefined;
     const rollouts = [...state.table('rollout').all()].filter(({ spec }) => spec.flake?.endsWith(id));

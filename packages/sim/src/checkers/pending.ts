@@ -105,9 +105,7 @@ export class PendingRules implements WorldObserver {
   }
 
   #guestOf({ name, uid, assignment }: Vm): MicroVm | undefined {
-    const found = this.#world()
-      .hostById(assignment?.hostId ?? 0)
-      ?.driver.vms.get(name);
+    const found = this.#world().hostById(assignment?.hostId)?.driver.vms.get(name);
     return found?.uid === uid && found.process !== undefined && found.epoch === assignment?.epoch ? found : undefined;
   }
 

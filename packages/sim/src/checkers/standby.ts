@@ -72,7 +72,7 @@ export class StandbyRules {
     // A VM that is given back keeps its epoch, but the host may have stopped standing by for it meanwhile.
     this.#promised.delete(uid);
     const runner = wantedBuild(before)?.runner;
-    const host = this.#world().hostById(assignment?.hostId ?? 0);
+    const host = this.#world().hostById(assignment?.hostId);
     if (assignment === null || runner === undefined || host === undefined) return;
     const ready = readyIds(before);
     if (ready.includes(host.id)) {

@@ -74,9 +74,7 @@ export class SwitchRules implements WorldObserver {
   }
 
   #guestOf({ name, assignment }: Vm): MicroVm | undefined {
-    return this.#world()
-      .hostById(assignment?.hostId ?? 0)
-      ?.driver.vms.get(name);
+    return this.#world().hostById(assignment?.hostId)?.driver.vms.get(name);
   }
 
   #passed(vm: Vm): void {
@@ -92,7 +90,7 @@ export class SwitchRules implements WorldObserver {
     const last = this.#guestOf(vm)?.lastSwitch;
     if (last === undefined || last.generation !== vm.revision?.generation) return;
     this.counts.switchesFailed += 1;
-    const nowMs = this.#world().hostById(vm.assignment?.hostId ?? 0)?.clock.nowMs ?? 0;
+    const nowMs = this.#world().hostById(vm.assignment?.hostId)?.clock.nowMs ?? 0;
     const isInTime = nowMs - last.sinceMs < switchSeconds(vm.spec) * 1000;
     if (last.phase === 'trial' && last.runner.endsWith('/well') && isInTime)
       throw new Violation(FAILED_UNITS, `VM ${vm.name} loses a build under which nothing has newly failed`);

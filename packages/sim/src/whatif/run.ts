@@ -195,7 +195,7 @@ export class Run {
   }
 
   #isReady({ name, assignment }: Vm): boolean {
-    const guest = this.world.hostById(assignment?.hostId ?? 0)?.driver.vms.get(name);
+    const guest = this.world.hostById(assignment?.hostId)?.driver.vms.get(name);
     return guest?.ready === true && !guest.frozen;
   }
 

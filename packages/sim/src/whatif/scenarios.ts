@@ -64,7 +64,7 @@ function updates(run: Run, { name, spec, rebuild, limits }: Asked<'updates'>): E
       ({ revision, assignment, status }) =>
         revision?.state === 'pending' &&
         status.phase !== 'failed' &&
-        run.world.hostById(assignment?.hostId ?? 0) !== undefined,
+        run.world.hostById(assignment?.hostId) !== undefined,
     );
   const tookMs = run.settle(isBuilding) - startMs;
   const left = vms().find((vm) => vm.revision?.state === 'pending' || vm.memberOf?.template !== set()?.current);

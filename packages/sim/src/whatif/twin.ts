@@ -174,7 +174,7 @@ export class Original {
     for (const volume of [...[...state.vms()].flatMap(vmVolumes), ...state.table('volume').all()]) {
       const { uid, name, pool, sizeMib, fsType, writer, created, place, mirror } = volume;
       if (created && mirror === undefined)
-        world.hostById(place?.hostId ?? 0)?.volumes.open([{ uid, name, pool, sizeMib, fsType, writer }], writer);
+        world.hostById(place?.hostId)?.volumes.open([{ uid, name, pool, sizeMib, fsType, writer }], writer);
     }
     for (const host of world.hosts) host.start();
     return world;

@@ -120,7 +120,7 @@ export class PendingParts implements Parts {
   #strike({ name, assignment }: Vm): void {
     const random = this.#random;
     const { timeline, network } = this.#world();
-    const host = this.#world().hostById(assignment?.hostId ?? 0);
+    const host = this.#world().hostById(assignment?.hostId);
     if (host === undefined || this.#repair !== undefined || random.below(FAULT_ODDS) > 0) return;
     this.#repair = () => {
       this.#repair = undefined;

@@ -112,7 +112,7 @@ export class UnattendedParts implements Parts {
   /** The host that is often off. */
   get #agent(): SimulatedHost | undefined {
     const agent = [...(this.#state()?.hosts() ?? [])].findLast(({ settings }) => settings.role === 'agent');
-    return this.#world().hostById(agent?.id ?? 0);
+    return this.#world().hostById(agent?.id);
   }
 
   #note(text: string): void {

@@ -290,7 +290,7 @@ export class World {
   }
 
   /** The machine whose daemon has this Raft id. */
-  hostById(id: NodeId): SimulatedHost | undefined {
+  hostById(id: NodeId | undefined): SimulatedHost | undefined {
     return this.#hosts.find((host) => host.id === id);
   }
 }

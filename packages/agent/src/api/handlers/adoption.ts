@@ -98,7 +98,7 @@ const foundSchema = z.object({
 
 /** Whether a server has passed the request to this host, and must also propose its command. */
 function serverProposes(call: Call<'adoptVm'> | Call<'releaseVm'>): boolean {
-  return call.caller.arrival.isForwarded === true && isConfined(call.stateNow(), call.backend.local().hostId ?? 0);
+  return call.caller.arrival.isForwarded === true && isConfined(call.stateNow(), call.backend.local().hostId);
 }
 
 /** Passes an adoption on. A confined agent only says what it has found. This host then proposes, and asks it again. */

@@ -73,7 +73,7 @@ async function checkNetwork(call: Call<'checkNetwork'>): Promise<RouteResult<'ch
     throw new N3xError('N3X_REFUSED', message);
   }
   const nothing = { host: name, items: [], problems: [], notes: [] };
-  const { networks, lans } = hostNetworks(state, state.hostByName(name)?.id ?? 0);
+  const { networks, lans } = hostNetworks(state, state.hostByName(name)?.id);
   const { bridge } = network.spec.link;
   if (bridge !== undefined) {
     const lan = lans?.find((one) => one.name === wanted);

@@ -38,7 +38,7 @@ function reachOf(call: AnyCall): Reach {
 function describe(call: AnyCall, principal: Principal | undefined): Whoami {
   const state = call.stateNow();
   const key = state.table('key').get(principal?.key);
-  const role = isConfined(state, call.backend.local().hostId ?? 0) ? 'viewer' : 'admin';
+  const role = isConfined(state, call.backend.local().hostId) ? 'viewer' : 'admin';
   return {
     principal: principal?.name ?? call.caller.name,
     via: call.caller.arrival.via,

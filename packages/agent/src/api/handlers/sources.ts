@@ -11,7 +11,7 @@ export async function updateSources(call: Call<'updateSources'>): Promise<RouteR
   const state = await call.stateFor('linearizable');
   const before = state.cluster.sources ?? {};
   // A download takes minutes. If the command will be refused anyway, it says why at once.
-  if (!inForce(state, SOURCES_SINCE) || isConfined(state, call.backend.local().hostId ?? 0)) {
+  if (!inForce(state, SOURCES_SINCE) || isConfined(state, call.backend.local().hostId)) {
     await call.command({ type: 'clusterSourcesSet' });
     throw new N3xError('N3X_CONFLICT', 'the cluster has changed during the request: try again');
   }

@@ -60,7 +60,7 @@ t.test('a host has the networks that n3x connects, with its own guests and the n
     found.names.map(({ name }) => name),
     ['n1.lan', 'n2.lan', 'web.lan', 'web.old'],
   );
-  const other = hostNetworks(state, [...state.hosts()][1]?.id ?? 0);
+  const other = hostNetworks(state, [...state.hosts()][1]?.id);
   t.match(other, {
     local: '192.0.2.2',
     peers: ['192.0.2.1'],

@@ -125,7 +125,8 @@ export function underlayOf(host: Host): string | undefined {
 }
 
 /** What this host must have. */
-export function hostNetworks(state: ClusterState, hostId: number): HostNetworks {
+export function hostNetworks(state: ClusterState, hostId: number | undefined): HostNetworks {
+  if (hostId === undefined) return NO_NETWORKS;
   const linked = [...state.table('network').all()].filter(({ spec }) => spec.link !== undefined);
   const self = state.host(hostId);
   const clusterPorts = clusterPortsOf(state, hostId);

@@ -44,7 +44,7 @@ function ofVolume(state: ClusterState, keeper: string, volume: VmVolume | Stored
   if (!volume.created) return undefined;
   // While it is being restored it has no data of its own, and may be replaced. But its snapshots must stay with the VM.
   const uid = volume.origin === undefined ? volume.uid : state.indexes.snapshots.volumeOfLine(lineOf(volume));
-  const now = volumeOf(state, uid ?? '');
+  const now = volumeOf(state, uid);
   if (now === undefined || keeperOf(state, now) !== keeper) {
     return refusal(keeper, `take away its volume ${volume.name} (${volume.uid})`);
   }

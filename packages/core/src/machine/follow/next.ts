@@ -128,7 +128,7 @@ function nextPlanned(state: ClusterState, follow: Changing): Next {
   if (guests?.type === 'fail') return guests;
   if (change.hosts.length === 0) return guests ?? permissionFor(follow, change.steps, []) ?? { type: 'begin' };
   if (change.rollout === undefined) {
-    const [other] = change.hosts.flatMap((name) => activeOf(state, state.hostByName(name)?.id ?? 0) ?? []);
+    const [other] = change.hosts.flatMap((name) => activeOf(state, state.hostByName(name)?.id) ?? []);
     if (other === undefined) return { type: 'rollout' };
     const wayOut = `let it finish, or run \`n3xctl rollout abort ${other.name}\``;
     return wait('rollout', `its hosts are part of rollout ${other.name}, which is ${other.state}: ${wayOut}`);

@@ -31,8 +31,8 @@ export function holdingUp(state: ClusterState, rollout: Rollout): RolloutHost[] 
 }
 
 /** The record of one host. */
-export function hostOf(state: ClusterState, rollout: Rollout, hostId: number): RolloutHost | undefined {
-  return state.rolloutHosts(rollout.name)?.get(hostId);
+export function hostOf(state: ClusterState, rollout: Rollout, hostId: number | undefined): RolloutHost | undefined {
+  return hostId === undefined ? undefined : state.rolloutHosts(rollout.name)?.get(hostId);
 }
 
 /** Hosts that failed in a rollout: they went back, were never changed, or did not stay well. */
@@ -48,7 +48,7 @@ export function newFailuresOf(state: ClusterState, rollout: Rollout): RolloutHos
 }
 
 /** Whether a rollout has allowed the host to reboot, and has not heard the end of that. */
-export function isRebooting(state: ClusterState, hostId: number): boolean {
+export function isRebooting(state: ClusterState, hostId: number | undefined): boolean {
   for (const rollout of state.table('rollout').all()) {
     const one = rollout.finishedAtMs === undefined ? hostOf(state, rollout, hostId) : undefined;
     if (one?.way === 'reboot' && (one.step === 'switching' || one.step === 'keeping')) return true;

@@ -83,7 +83,8 @@ function chosen(state: ClusterState, command: RolloutCommand<'rolloutCreate'>): 
 }
 
 /** The unfinished rollout that a host belongs to. An aborted one is over for each host whose part is over. */
-export function activeOf(state: ClusterState, hostId: number): Rollout | undefined {
+export function activeOf(state: ClusterState, hostId: number | undefined): Rollout | undefined {
+  if (hostId === undefined) return undefined;
   for (const rollout of state.table('rollout').all()) {
     if (isFinished(rollout) || !rollout.hosts.includes(hostId)) continue;
     const one = hostOf(state, rollout, hostId);

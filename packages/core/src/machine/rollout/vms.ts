@@ -30,7 +30,7 @@ export function withReadyVms(state: ClusterState, one: RolloutHost): Pick<Rollou
 
 function isAwaited(state: ClusterState, rollout: Rollout, vm: Vm): boolean {
   if (isServing(state, vm)) return false;
-  const there = hostOf(state, rollout, vm.assignment?.hostId ?? 0);
+  const there = hostOf(state, rollout, vm.assignment?.hostId);
   // It may need the way back of its host to get ready.
   if (there?.back === true && (there.step === 'ready' || there.step === 'draining')) return false;
   // A guest that has ended on the previous system says nothing about the new one.

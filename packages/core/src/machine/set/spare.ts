@@ -33,7 +33,7 @@ export function sparesSets(cause: MoveCause): boolean {
 
 /** Whether the guest is ready, and its host is not about to reboot. */
 export function isServing(state: ClusterState, vm: Vm): boolean {
-  return isAvailable(state, vm) && !isRebooting(state, vm.assignment?.hostId ?? 0);
+  return isAvailable(state, vm) && !isRebooting(state, vm.assignment?.hostId);
 }
 
 function isOnItsWay(state: ClusterState, vm: Vm | undefined): boolean {

@@ -31,7 +31,7 @@ export function snapshotsOf(
 
 /** The volumes that have this snapshot today. Deleted ones are left out. */
 export function volumesOf(state: ClusterState, { parts }: Snapshot): OwnedVolume[] {
-  return parts.flatMap(({ line }) => volumeOf(state, state.indexes.snapshots.volumeOfLine(line) ?? '') ?? []);
+  return parts.flatMap(({ line }) => volumeOf(state, state.indexes.snapshots.volumeOfLine(line)) ?? []);
 }
 
 /** The members of the cluster that have the whole snapshot. */

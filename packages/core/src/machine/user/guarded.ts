@@ -13,7 +13,7 @@ export function isGuarded(state: ClusterState): boolean {
  * Whether a host may only do what concerns itself. This is true for agents and for former members, but only while the
  * cluster has something to protect. Until then every host may do everything, unless it is known to be compromised.
  */
-export function isConfined(state: ClusterState, hostId: number): boolean {
+export function isConfined(state: ClusterState, hostId: number | null | undefined): boolean {
   const host = state.host(hostId);
   if (isGuarded(state)) return host === undefined || host.settings.role === 'agent' || host.removed !== undefined;
   return state.cluster?.formerHosts?.some(({ id, compromised }) => compromised && id === hostId) === true;

@@ -7,8 +7,9 @@ import { notFound, type Verdict } from '../verdict.ts';
 /** The volume with this uid, and its VM if it has one. */
 export function volumeOf(
   state: ClusterState,
-  uid: string,
+  uid: string | undefined,
 ): { readonly volume: VmVolume | StoredVolume; readonly vm: Vm | undefined } | undefined {
+  if (uid === undefined) return undefined;
   const vm = state.vm(state.indexes.volumeOwner(uid));
   const volume = state.table('volume').get(uid) ?? vm?.volumes?.find((one) => one.uid === uid);
   return volume === undefined ? undefined : { volume, vm };

@@ -17,7 +17,7 @@ function dropping(ruleset: string, hook: string): { place: string; rules: string
 /** The check. */
 export const firewall: Check = async ({ subject: { running, exec }, host }) => {
   if (running === undefined) return [unknown('only a running n3xd knows the networks of this host')];
-  const wanted = running.state && hostNetworks(running.state, host?.id ?? 0);
+  const wanted = running.state && hostNetworks(running.state, host?.id);
   if (wanted === undefined || needsNothing(wanted)) return [ok('this host has no bridges of n3x')];
   const ruleset = await run(exec, ['nft', '--terse', 'list', 'ruleset']);
   const found = [ok('no other firewall drops DHCP or forwarding for VMs by default')];

@@ -11,7 +11,7 @@ import type { Check } from '../survey/survey.ts';
 /** The check. */
 export const vlans: Check = async ({ subject: { running, exec }, host }) => {
   if (running === undefined) return [unknown('only a running n3xd knows the networks of this host')];
-  const lans = (running.state && hostNetworks(running.state, host?.id ?? 0).lans?.filter(isTagged)) ?? [];
+  const lans = (running.state && hostNetworks(running.state, host?.id).lans?.filter(isTagged)) ?? [];
   if (lans.length === 0) return [ok('no network uses a VLAN on a bridge of this host')];
   const found = parseLinks(await run(exec, ['ip', '-json', '-details', 'address', 'show']), '');
   const ports = await readPortVlans(exec);
