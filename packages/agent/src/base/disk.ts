@@ -15,9 +15,9 @@ export { O_PATH } from './tree.ts';
 
 /** Node's threads for files. `bin/threads.mjs` asks for more than the usual four. */
 const THREADS = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
-/** All separate disks together leave a quarter of them free. */
+/** The disks that may hang share three quarters of the threads. */
 const SHARED = new Slots(Math.max(1, Math.floor(THREADS * 0.75)));
-/** Calls at a time on one disk. Copies make up to three, and a poll of the pool needs one. */
+/** Maximum number of concurrent calls on one disk. Copies make up to three, and a poll of the pool needs one. */
 const CALLS_MAX = THREADS > 6 ? 4 : 2;
 
 const FILE_METHODS = [
@@ -68,7 +68,7 @@ export async function shortCallsEnded(directory: string): Promise<void> {
   await Promise.allSettled(diskOf(directory)?.short ?? []);
 }
 
-/** One of Node's functions. `at` is the position of the path that decides its disk. */
+/** Wraps one of Node's functions in the limit. `at` is the position of the path that decides its disk. */
 function limited<Name extends Exclude<keyof typeof fs, 'constants'>>(name: Name, at = 0): (typeof fs)[Name] {
   return new Proxy(fs[name], {
     apply: (_function, _this, args) =>

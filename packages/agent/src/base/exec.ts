@@ -22,7 +22,7 @@ export interface RunOptions {
   readonly timeoutMs: number;
   /** Bytes kept of each stream. Longer output loses its beginning. Default 1 MiB. */
   readonly keepBytes?: number;
-  /** Is told the pid once the program runs. */
+  /** Called with the pid once the program runs. */
   readonly onStart?: (pid: number) => void;
   /** Receives all output as it arrives. */
   readonly onOutput?: (chunk: Uint8Array, stream: 'stdout' | 'stderr') => void;
@@ -121,7 +121,7 @@ export const exec: Exec = (argv, options) => {
       detached: true,
       ...(options.user === undefined ? {} : options.user),
     });
-    if (child.pid !== undefined) rank(child.pid, options);
+    if (child.pid !== undefined) lowerPriority(child.pid, options);
     if (child.pid !== undefined) options.onStart?.(child.pid);
     const out = { stdout: new Tail(keep), stderr: new Tail(keep) };
     let timedOut = false;
@@ -174,8 +174,8 @@ export const exec: Exec = (argv, options) => {
   });
 };
 
-/** Lowers the standing of a program that has just begun. Its later children inherit it. */
-function rank(pid: number, { isExpendable, isBackground, onOutput }: RunOptions): void {
+/** Lowers the CPU and OOM priority of a program that has just started. Its later children inherit it. */
+function lowerPriority(pid: number, { isExpendable, isBackground, onOutput }: RunOptions): void {
   try {
     if (isBackground === true) setPriority(pid, constants.priority.PRIORITY_LOW);
     if (isExpendable === true) writeFileSync(`/proc/${pid}/oom_score_adj`, '1000');
@@ -199,10 +199,10 @@ export function execDetached(argv: readonly [string, ...string[]], options: Deta
   return untilSpawned(spawnDetached(argv, options, options.stdio));
 }
 
-/** How long, in ms, a program may take to refuse. */
+/** Time limit in ms for a program to report that it refuses to start. */
 const REFUSAL_MS = 10_000;
 
-/** The same for a program that may refuse. It says why on descriptor 3, and closes that when it does not refuse. */
+/** Like {@link execDetached}, for a program that may refuse to start. It writes the reason to descriptor 3, or just closes it. */
 export async function execUnlessRefused(
   argv: readonly [string, ...string[]],
   options: DetachedOptions,
@@ -210,7 +210,7 @@ export async function execUnlessRefused(
   const child = spawnDetached(argv, options, [...options.stdio, 'pipe']);
   const stream = child.stdio[3];
   const refusal = new Tail(1024);
-  // Listened to from the beginning: otherwise what comes right before an exit is lost.
+  // Listen from the start, or output that comes right before an exit is lost.
   const closed = new Promise<void>((resolve) => {
     if (stream === null || stream === undefined) return resolve();
     stream.on('data', (chunk: Buffer) => refusal.add(chunk));

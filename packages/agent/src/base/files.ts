@@ -1,4 +1,4 @@
-/** Errors of system calls, and questions about files that every part of n3xd has. */
+/** Tests for the errors of system calls, and small file operations that all of n3xd uses. */
 
 import type { z } from 'zod';
 import { lstat, readdir, readFile } from './disk.ts';
@@ -21,7 +21,7 @@ export function isFull(error: unknown): boolean {
   return hasCode(error, 'ENOSPC', 'EDQUOT');
 }
 
-/** Whether an error, or one of its causes, says that this process lacks a right. */
+/** Whether an error, or one of its causes, says that this process lacks a permission. */
 export function isDenied(error: unknown): boolean {
   return hasCode(error, 'EACCES', 'EPERM') || (error instanceof Error && isDenied(error.cause));
 }
@@ -51,7 +51,7 @@ export function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
   return unlessCode(work, 'ENOENT', 'ESRCH', 'EACCES', 'EPERM');
 }
 
-/** Whether a path exists, even as a dangling link. A path from another user's link may be endless. */
+/** Whether a path exists, even as a dangling link. A path that leads into a loop of links does not. */
 export async function exists(path: string): Promise<boolean> {
   return (await unlessMissing(lstat(path), 'ELOOP', 'ENAMETOOLONG')) !== undefined;
 }

@@ -451,7 +451,7 @@ export class Daemon {
       this.#info(),
     );
     this.#data.releaseStored();
-    // News that came during the start had no receiver, for example the result of the test of the fencing watchdog.
+    // Report facts that changed before the member existed, such as the result of the watchdog's test.
     this.#member.tell(this.#info());
     this.#driver.observeAgain();
     this.#volumes.observeAgain();

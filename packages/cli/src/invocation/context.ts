@@ -17,9 +17,9 @@ import { printable } from '../sdk/texts/printable.ts';
 import { showCallProgress } from '../terminal/call-progress.ts';
 import { type Paint, painter, type Terminal } from '../terminal/terminal.ts';
 
-/** Time, in ms, a request may take when `--timeout` names none. */
+/** Time, in ms, a request may take without `--timeout`. */
 export const REQUEST_TIMEOUT_MS = 15_000;
-/** Time, in ms, that `--wait` waits when `--timeout` names none: enough for a first build, or a whole system's restart. */
+/** Time, in ms, that `--wait` waits without `--timeout`: enough for a first build, or a whole system's restart. */
 export const WAIT_TIMEOUT_MS = 900_000;
 /** Time, in ms, before the expiry of a key from which commands warn. */
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
@@ -44,20 +44,20 @@ export interface GlobalOptions {
   readonly trace?: true;
 }
 
-/** Something whose age is unknown because no quorum was asked. */
+/** Marks a result that may be stale, because it was read without a quorum. */
 export interface StaleMark {
   readonly stale: boolean;
   readonly index: number;
 }
 
-/** The surroundings of one command. */
+/** The client, options and output of one command. */
 export class Context {
   readonly terminal: Terminal;
   readonly options: GlobalOptions;
   /** For standard output. */
   readonly paint: Paint;
   readonly hasColours: boolean;
-  /** The time `--timeout` names, in ms. */
+  /** The value of `--timeout`, in ms. */
   readonly timeoutMs: number | undefined;
   readonly #namedProject: string | undefined;
   readonly #clients: ApiClient[] = [];
@@ -100,17 +100,17 @@ export class Context {
     return this.#namedProject ?? this.saved?.project;
   }
 
-  /** The project whose VMs are meant. */
+  /** The project that VM names refer to. */
   get project(): string {
     return this.chosenProject ?? DEFAULT_PROJECT;
   }
 
-  /** Where the paths of flakes start. */
+  /** The base of relative flake paths. */
   get pathBase(): PathBase {
     return { cwd: this.terminal.cwd, home: this.terminal.env.HOME, isRemote: this.#target.type === 'remote' };
   }
 
-  /** The client; n3xd is looked for when it is first asked for. */
+  /** The client. The first use locates n3xd. */
   get client(): ApiClient {
     if (this.#client !== undefined) return this.#client;
     const target = this.#target;
@@ -187,7 +187,7 @@ export class Context {
     return this.deadline(REQUEST_TIMEOUT_MS);
   }
 
-  /** What `--timeout` says, counted from the start of the program; `otherwiseMs` from now where it says nothing. */
+  /** The deadline of `--timeout`, counted from the start of the program. Without that flag, `otherwiseMs` from now. */
   deadline(otherwiseMs: number): Deadline {
     if (this.timeoutMs === undefined) return new Deadline(otherwiseMs);
     return new Deadline(this.timeoutMs, this.#restartedAtMs ?? this.terminal.startedAtMs);

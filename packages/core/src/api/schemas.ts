@@ -69,7 +69,7 @@ export const vmListQuerySchema = listQuerySchema.extend({ project: projectNameSc
 
 /** A VM as clients see it: the stored object and derived fields. Earlier builds are in its history. */
 export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true, standbyHosts: true }).extend({
-  /** What waits for its next start, or for the fencing watchdog. `spec` beside it describes the machine that runs. */
+  /** Changes that wait for its next start, or for the fencing watchdog. The VM's own `spec` describes the running machine. */
   pending: z
     .object({
       /** Its spec with the pending changes. */
@@ -243,7 +243,7 @@ export const localStatusSchema = z.object({
   runsAlone: z.literal(true).optional(),
   /** Set while its n3xd gets too little processor time. */
   overloaded: z.literal(true).optional(),
-  /** On an agent of a large cluster: the server that it follows. */
+  /** On an agent of a large cluster: the server that is its relay. */
   relay: z.string().optional(),
 });
 /** The host that answers. */

@@ -1,9 +1,9 @@
 /**
  * Leases: why a VM that may fail over never runs twice.
  *
- * 1. Each host asks the leader for a lease, every quarter of its life (`host-lease.ts`).
- * 2. The leader proves that it still leads, with a read that a majority confirms, and grants what was asked for before
- *    that (`lease-keeper.ts`).
+ * 1. Each host asks the leader for a lease, four times per lease duration (`host-lease.ts`).
+ * 2. The leader proves that it still leads, with a read that a majority confirms, and grants the earlier
+ *    requests (`lease-keeper.ts`).
  * 3. The host counts the lease from when it asked, and arms its fencing watchdog for the end (`ports/fence.ts`). Until
  *    then it may run fenced VMs.
  * 4. The leader counts from when it granted, and for longer than any host's clock can be wrong. Then no fenced guest
@@ -112,7 +112,7 @@ export class Leases {
     return this.#single.isEndless && (this.#nowMs < this.#own.untilMs || needsLease(state, this.#hostId));
   }
 
-  /** Whether two grants of this leader came after the next renewal was due, and none came quickly since the first. */
+  /** Whether two grants of this leader arrived after the next renewal was due, with no quick one since the first. */
   get areLate(): boolean {
     return this.#lateGrants >= 2;
   }
@@ -189,7 +189,7 @@ export class Leases {
       this.#own.renewNow();
     }
     if (runsAlone) this.#grantSelf(state);
-    const request = leader === NONE || runsAlone || this.#givesUp(state) ? undefined : this.#renew();
+    const request = leader === NONE || runsAlone || this.#shouldLetExpire(state) ? undefined : this.#renew();
     if (request !== undefined && leader === this.#hostId) this.#keeper.renewal(leader, request);
     else if (request !== undefined) this.#parts.send(leader, this.#withTrouble(request, state));
     if (leadership.isLeader && this.#keeper.wantsProof(leadership.node.term)) proveLeadership();
@@ -226,7 +226,7 @@ export class Leases {
     this.#keeper.notProved();
   }
 
-  /** The leader's decisions about expired leases. An awaited host keeps its VMs. */
+  /** The leader's decisions about expired leases. A host for which `isAwaited` is true keeps its VMs. */
   plan(state: ClusterState, isAwaited?: (id: NodeId) => boolean): LeaseDecision[] {
     const keepsVms = (id: NodeId): boolean =>
       (id === this.#hostId && this.isUnfenced(state)) || isAwaited?.(id) === true;
@@ -238,10 +238,10 @@ export class Leases {
    * A guest that still executes may have outlived a dead watchdog, so its host must keep the lease. A watchdog without a deadline
    * keeps the VMs here anyway, and needs grants for its next attempts.
    */
-  #givesUp(state: ClusterState): boolean {
+  #shouldLetExpire(state: ClusterState): boolean {
     if (!this.#isNeeded || this.#single.isEndless || !this.#own.isBroken(this.#nowMs)) return false;
     const vms = [...state.vmsOnHost(this.#hostId)];
-    // Nobody takes a VM that only waits for its fence.
+    // A VM whose failover is still being turned on would not start elsewhere.
     if (
       vms.some(({ fenceChange }) => fenceChange) &&
       !vms.some(({ spec, power }) => isFenced(spec) && power === 'running')

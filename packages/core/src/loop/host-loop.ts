@@ -243,7 +243,7 @@ export class HostLoop {
     return this.#leases.isNeeded ? this.#leases.view(this.state, this.#alone.isOrdered) : undefined;
   }
 
-  /** Whether the consequences of a new state wait for the next tick. */
+  /** Whether the loop is so busy that it reacts to a new state only at the next tick. */
   get isUnderLoad(): boolean {
     return this.#consensus.load.isHigh;
   }
@@ -462,7 +462,7 @@ export class HostLoop {
     this.#reads.add({ deadlineMs, receivedAtMs: this.#nowMs, done });
   }
 
-  /** The same for a client, which may cancel it by its id. */
+  /** A read for a client, which may cancel it by its id. */
   #readFor(id: number, deadlineMs: number): void {
     const done = (outcome: ReadOutcome): void => this.#ports.client.readDone(id, outcome);
     this.#reads.add({ deadlineMs, receivedAtMs: this.#nowMs, done, id });

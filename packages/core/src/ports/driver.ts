@@ -23,7 +23,7 @@ import type { Mark } from './mark.ts';
 import type { ObservedSwitch, SwitchAction } from './switch.ts';
 
 /** Maximum number of restart times that a driver keeps per VM. */
-export const AGAIN_KEPT = 64;
+export const RESTART_TIMES_MAX = 64;
 
 /** Reason of a build that the loop has cancelled. */
 export const CANCELLED = 'Cancelled';
@@ -93,7 +93,7 @@ export interface DriverVm {
   /** With `freezes`: it runs on for this many ms after the watchdog has fired. */
   readonly graceMs?: number;
   /**
-   * For a stop that waits for the guest. `expired`: kill it now. `held`: its time limit begins again when this is gone.
+   * For a stop that waits for the guest. `expired`: kill it now. `held`: the time limit is suspended, and restarts afterwards.
    * Only {@link DriverPort.watch} gives it.
    */
   readonly stopLimit?: 'expired' | 'held' | undefined;
@@ -130,7 +130,7 @@ export type DriverAction =
       readonly devices?: readonly NamedMapping[];
       /** Set if its process should be able to migrate live. */
       readonly bootState?: BootState;
-      /** The CPU for its guest, and the processor of this host. A runner's own model yields only to `spec.cpu`. */
+      /** The CPU for its guest, and the processor of this host. Only `spec.cpu` overrides a runner's own model. */
       readonly cpu?: { readonly booted: BootState; readonly here: Processor };
       readonly incoming?: Incoming;
     }
@@ -210,11 +210,11 @@ export interface ObservedVm {
     readonly restarts: number;
     /** Generation of the VM at the last start; absent before the first. */
     readonly startedGeneration?: number;
-    /** Times of restarts after its process had ended, oldest first, at most {@link AGAIN_KEPT}. */
+    /** Times of restarts after its process had ended, oldest first, at most {@link RESTART_TIMES_MAX}. */
     readonly again?: readonly number[];
   };
   /**
-   * Its owner in words, when n3x made it for another cluster or host. It is then treated like any VM that n3x does not
+   * A description of its owner, when n3x made it for another cluster or host. It is then treated like any VM that n3x does not
    * manage.
    */
   readonly leftBy?: string;
@@ -229,9 +229,9 @@ export interface ObservedVm {
   readonly ready: boolean;
   /** Set when its health probe has failed too many times in a row after the startup grace period. */
   readonly unhealthy?: true;
-  /** QEMU's state of a guest that stands still. Absent in the pauses of snapshots and moves. May be some seconds old. */
+  /** QEMU's run state of a paused guest. Absent in the pauses of snapshots and moves. May be some seconds old. */
   readonly runState?: string;
-  /** Last error of the current probe, or all that is wrong with a guest that stands still, in one line. May be some seconds old. */
+  /** Last error of the current probe, or why the guest is paused, in one line. May be some seconds old. */
   readonly said?: string;
   /** Resources that the built configuration needs. */
   readonly evaluated?: Evaluated;
@@ -239,7 +239,7 @@ export interface ObservedVm {
   readonly built?: Built;
   /** What n3x has last put into its drives. The guest may have opened them since. */
   readonly cdroms?: Cdroms;
-  /** The last action `keys` on this process, as far as this run of the daemon knows. */
+  /** The result of the last `keys` action on this process, as far as this run of the daemon knows. */
   readonly keys?: ObservedKeys;
   /** A device or folder that its process has lost, with the way out. One line. */
   readonly lacks?: string;
@@ -257,7 +257,7 @@ export interface ObservedVm {
   readonly fenceIndex?: number;
   /** When its process was last thawed, or went on after a `runState`, as far as this run of the daemon knows. */
   readonly thawedAtMs?: number;
-  /** The fencing watchdog ended the last process, as the watchdog itself has noted. Nothing has been started since. */
+  /** The fencing watchdog has recorded that it killed the last process. Nothing has been started since. */
   readonly leaseLost?: true;
   /** Set while it has a process that can migrate live. */
   readonly bootState?: BootState;
@@ -270,7 +270,7 @@ export interface ObservedVm {
   /** What the guest of its process has last reported about its units. */
   readonly units?: UnitsReport;
   readonly transfer?: Transfer;
-  /** How this host serves the disks and network cards of its process. */
+  /** The I/O backends of its disks and network cards. */
   readonly io?: VmIo;
   /** The volumes of its process, or of its last process, except mirrored ones. Absent before its first start. */
   readonly volumes?: readonly UsedVolume[];
@@ -294,7 +294,7 @@ export interface UsedVolume {
   readonly isOpen?: true;
 }
 
-/** What has become of the keys of one generation. It has no text of the guest, so a guest cannot fill the log. */
+/** The result of setting the ssh keys of one generation. It contains no text from the guest, so a guest cannot fill the log. */
 export interface ObservedKeys {
   readonly generation: number;
   /** `confirmed`: the guest has said that it has them. `noAgent` becomes `failed` when an agent appears. */
@@ -332,7 +332,7 @@ export interface DriverPort {
    */
   cancel(token: number): void;
   /**
-   * Lets a frozen process go on, unless `untilMs` on the boot clock has passed by then. This is no action: it does not
+   * Resumes a frozen process, unless `untilMs` on the boot clock has passed by then. This is no action: it does not
    * wait for the VM's action, which may itself wait for the guest. An observation shows the result.
    */
   thaw(name: string, untilMs: number): void;

@@ -92,7 +92,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     replace: '',
   }),
   bug('broken-watchdog-keeps-vms', 'a host that cannot arm its fencing watchdog renews its lease', SINGLE, {
-    find: ' || this.#givesUp(state) ?',
+    find: ' || this.#shouldLetExpire(state) ?',
     replace: ' ?',
   }),
   bug(
@@ -137,7 +137,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
       find: 'if (this.#areGuestsOff && situation.current) this.#release(situation);',
       replace: 'if (situation.current) this.#release(situation);',
     },
-    { find: 'runsAlone || this.#givesUp(state) ?', replace: "this.#restart.state === 'held' ?" },
+    { find: 'runsAlone || this.#shouldLetExpire(state) ?', replace: "this.#restart.state === 'held' ?" },
   ),
   bug('grace-shortened-at-once', 'a shorter grace counts before the host knows of it', GRACE, {
     find: 'return isShorter && inForce(state, 6) ?',

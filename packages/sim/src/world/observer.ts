@@ -41,7 +41,7 @@ export type PlaceEvent = { readonly name: string } & (
   | { readonly type: 'adopting' | 'releasing'; readonly path: string; readonly volume: string }
 );
 
-/** A host in the view of an observer. */
+/** A host as an observer sees it. */
 export interface ObservedHost {
   readonly id: NodeId;
   readonly name: string;
@@ -63,7 +63,7 @@ export interface ObservedHost {
     hasMade(network: { readonly name: string; readonly createdIndex: number }): boolean;
     /** Whether a TCP connection from one address reaches a port of the machine's guest with the other. */
     admits(from: string, to: string, port: number): boolean;
-    /** For how many ms the daemon has wanted that a name does not lead to an address. */
+    /** For how many ms the daemon has wanted DNS not to resolve this name to this address. */
     unnamedMs(name: string, address: string): number;
   };
 }
@@ -148,7 +148,7 @@ export class Violation extends Error {
 }
 
 /** The observers in `list` that implement `method`. Most implement few, and some events happen at every step. */
-function told<K extends keyof WorldObserver>(list: readonly WorldObserver[], method: K): readonly Telling<K>[] {
+function implementing<K extends keyof WorldObserver>(list: readonly WorldObserver[], method: K): readonly Telling<K>[] {
   return list.filter((observer): observer is Telling<K> => observer[method] !== undefined);
 }
 
@@ -176,24 +176,24 @@ export class Observers implements Required<WorldObserver> {
   readonly #answered: readonly Telling<'answered'>[];
 
   constructor(list: readonly WorldObserver[]) {
-    this.#started = told(list, 'started');
-    this.#stopped = told(list, 'stopped');
-    this.#goesDown = told(list, 'goesDown');
-    this.#discarded = told(list, 'discarded');
-    this.#writing = told(list, 'writing');
-    this.#sending = told(list, 'sending');
-    this.#settled = told(list, 'settled');
-    this.#vm = told(list, 'vm');
-    this.#frozen = told(list, 'frozen');
-    this.#acting = told(list, 'acting');
-    this.#course = told(list, 'course');
-    this.#volume = told(list, 'volume');
-    this.#place = told(list, 'place');
-    this.#snapshot = told(list, 'snapshot');
-    this.#touched = told(list, 'touched');
-    this.#system = told(list, 'system');
-    this.#address = told(list, 'address');
-    this.#answered = told(list, 'answered');
+    this.#started = implementing(list, 'started');
+    this.#stopped = implementing(list, 'stopped');
+    this.#goesDown = implementing(list, 'goesDown');
+    this.#discarded = implementing(list, 'discarded');
+    this.#writing = implementing(list, 'writing');
+    this.#sending = implementing(list, 'sending');
+    this.#settled = implementing(list, 'settled');
+    this.#vm = implementing(list, 'vm');
+    this.#frozen = implementing(list, 'frozen');
+    this.#acting = implementing(list, 'acting');
+    this.#course = implementing(list, 'course');
+    this.#volume = implementing(list, 'volume');
+    this.#place = implementing(list, 'place');
+    this.#snapshot = implementing(list, 'snapshot');
+    this.#touched = implementing(list, 'touched');
+    this.#system = implementing(list, 'system');
+    this.#address = implementing(list, 'address');
+    this.#answered = implementing(list, 'answered');
   }
 
   started(host: ObservedHost, stored: StoredState): void {

@@ -7,13 +7,13 @@
 import type { Random } from '@n3x/core/base/random';
 import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import {
-  AGAIN_KEPT,
   type DriverAction,
   type DriverOutcome,
   type DriverPort,
   type DriverVm,
   type LastExit,
   NO_LEASE,
+  RESTART_TIMES_MAX,
   type ShutdownOrder,
 } from '@n3x/core/ports/driver';
 import type { SwitchAction } from '@n3x/core/ports/switch';
@@ -534,7 +534,7 @@ export class SimulatedDriver {
     vm.starts++;
     vm.restarts = restarts;
     vm.startedGeneration = wanted.generation;
-    vm.again = again === true ? [...vm.again, process.startedAtMs].slice(-AGAIN_KEPT) : [];
+    vm.again = again === true ? [...vm.again, process.startedAtMs].slice(-RESTART_TIMES_MAX) : [];
     vm.ready = false;
     vm.lastExit = undefined;
     vm.cpu = start.cpu && cpuValue(start.cpu.booted, wanted.spec, start.cpu.here);

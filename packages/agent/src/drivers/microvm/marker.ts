@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path';
-import { AGAIN_KEPT } from '@n3x/core/ports/driver';
+import { RESTART_TIMES_MAX } from '@n3x/core/ports/driver';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../base/atomic-file.ts';
 import { readTrusted } from '../../base/guarded-files.ts';
@@ -53,7 +53,7 @@ const markerSchema = z.strictObject({
   /** Generation of the VM at the last start. */
   startedGeneration: z.int().optional(),
   /** Times of restarts after its process had ended, oldest first, as in `startedAtMs`. */
-  again: z.array(z.number()).max(AGAIN_KEPT).optional(),
+  again: z.array(z.number()).max(RESTART_TIMES_MAX).optional(),
   /** Volume images that existed after a start. They hold data and must not be recreated when missing. */
   volumes: z.array(z.string()),
   evaluated: z.strictObject({ vcpu: z.int(), memoryMib: z.int(), disks: z.int().optional() }).optional(),
@@ -89,7 +89,7 @@ export interface StartCause {
 /** The marker of a VM that is about to start. Clears its last exit and updates its restart history. */
 export function withStart(marker: Marker, { restarts, generation, again }: StartCause, run: Run): Marker {
   const { lastExit: _, again: before = [], ...rest } = marker;
-  const times = again ? [...before, run.startedAtMs].slice(-AGAIN_KEPT) : [];
+  const times = again ? [...before, run.startedAtMs].slice(-RESTART_TIMES_MAX) : [];
   return { ...rest, restarts, startedGeneration: generation, again: times, run };
 }
 

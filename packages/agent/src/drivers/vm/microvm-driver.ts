@@ -68,7 +68,6 @@ const BUILD_CANCELLED: DriverOutcome = {
   message: 'the build was cancelled because it is no longer needed',
 };
 
-/** A driver at work. */
 export class MicrovmDriver implements DriverPort {
   readonly #options: MicrovmDriverOptions;
   readonly #layout: Layout;
@@ -285,7 +284,7 @@ export class MicrovmDriver implements DriverPort {
   }
 
   /**
-   * The needs of a microVM that n3x does not manage, according to its flake. Rejects with a `DriverFailure` when it
+   * The resources of a microVM that n3x does not manage, according to its flake. Rejects with a `DriverFailure` when it
    * cannot be adopted.
    */
   async adoptable(name: string, source: AdoptionSource = { attributes: [name] }): Promise<Adoptable> {
@@ -309,7 +308,7 @@ export class MicrovmDriver implements DriverPort {
     return await findOrphans(this.#orphanContext(), this.#queue.keys(), interfaces);
   }
 
-  /** Volumes that others left on this host. */
+  /** Volumes that another cluster or host left on this host's disks. */
   async findLeft(): Promise<LeftBehind[]> {
     const { store, snapshots, images } = this.#options.volumes;
     return await findLeftVolumes(this.#layout, store, snapshots, images);
@@ -395,11 +394,11 @@ export class MicrovmDriver implements DriverPort {
             await this.#actions.perform(action, signal, firings);
           else outcome = { ok: true, found: await this.sources.pinsOf(action.vm, signal, action.needs) };
         };
-        const isHeld = action.type !== 'build' && this.guests.turns.keys().has(name);
-        const inTurn = async () => (isHeld && this.#abort.signal.aborted ? undefined : await act());
+        const isQueued = action.type !== 'build' && this.guests.turns.keys().has(name);
+        const inTurn = async () => (isQueued && this.#abort.signal.aborted ? undefined : await act());
         const work = action.type === 'build' ? act() : this.guests.turns.run(name, inTurn);
         // A shutdown or a snapshot may take minutes. The next daemon goes on from there.
-        await (action.type === 'stop' || isHeld ? Promise.race([work, this.#closing]) : work);
+        await (action.type === 'stop' || isQueued ? Promise.race([work, this.#closing]) : work);
       } catch (error) {
         outcome = cancelled.signal.aborted ? BUILD_CANCELLED : failedOutcome(error);
         if (!(error instanceof DriverFailure) && !cancelled.signal.aborted && !this.#abort.signal.aborted) {
@@ -525,7 +524,7 @@ export class MicrovmDriver implements DriverPort {
     });
   }
 
-  /** Stops watching and ends running builds. VMs keep running. Resolves once no work is left but guests that shut down. */
+  /** Stops watching and ends running builds. VMs keep running. Resolves once all actions but guest shutdowns have ended. */
   async close(): Promise<void> {
     this.#abort.abort();
     this.#observer.stop();

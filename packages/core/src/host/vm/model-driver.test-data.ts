@@ -1,11 +1,11 @@
 /** A driver that keeps its VMs in a map, for tests of the reconciler. The test decides when actions end. */
 import { same } from '../../machine/state/difference.ts';
 import {
-  AGAIN_KEPT,
   type DriverAction,
   type DriverOutcome,
   type LastExit,
   type ObservedVm,
+  RESTART_TIMES_MAX,
 } from '../../ports/driver.ts';
 
 interface ModelVm {
@@ -110,7 +110,7 @@ export class ModelDriver {
       ...vm.managed,
       restarts: action.restarts,
       startedGeneration: action.vm.generation,
-      again: action.again === true ? [...(vm.managed.again ?? []), nowMs].slice(-AGAIN_KEPT) : [],
+      again: action.again === true ? [...(vm.managed.again ?? []), nowMs].slice(-RESTART_TIMES_MAX) : [],
     };
     vm.bootedRunner = vm.currentRunner;
     this.#pid += 1;

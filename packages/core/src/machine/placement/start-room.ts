@@ -6,7 +6,7 @@ import { type Host, hostZone } from '../../model/host/host.ts';
 import { isLeaving, moveTargetId } from '../../model/move/move.ts';
 import { isUnsized, keepsRoom, withRoom } from '../../model/placement/reservation.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { heldResources, type Vm, vmPriority, vmResources, vmVolumes } from '../../model/vm/vm.ts';
+import { reservedResources, type Vm, vmPriority, vmResources, vmVolumes } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import { isDisposable, mayLoseData, placesOf } from '../../model/volume/vm-data.ts';
 import { loadsWithout, staysPut } from '../move/moving.ts';
@@ -67,7 +67,7 @@ export function startsElsewhere(state: ClusterState, vm: Vm): boolean {
 function waysText(state: ClusterState, vm: Vm, host: Host, lack: readonly Misfit[]): string {
   const { name, spec, memberOf } = vm;
   const resource = lack.some(({ rule }) => rule === 'memory') ? 'memoryMib' : 'vcpu';
-  const amount = (one: Vm): number => heldResources(one)[resource];
+  const amount = (one: Vm): number => reservedResources(one)[resource];
   const holders = [...state.vmsOnHost(host.id)]
     .filter((one) => one.power === 'running' && amount(one) > 0 && projectOf(one.name) === projectOf(name))
     .sort((a, b) => amount(b) - amount(a) || (a.name < b.name ? -1 : 1))

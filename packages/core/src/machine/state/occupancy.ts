@@ -7,7 +7,7 @@ import type { Device } from '../../model/device/device.ts';
 import { claimedDevices } from '../../model/device/device-uses.ts';
 import type { Resources } from '../../model/host/host.ts';
 import type { Domain, LabelPair } from '../../model/placement/placement.ts';
-import { heldResources, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { reservedResources, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { isElsewhere } from '../../model/volume/volume.ts';
 import type { ImageIndexes } from './image-indexes.ts';
 import { LabelCounts, type PlaceKey } from './label-counts.ts';
@@ -192,7 +192,7 @@ export class Occupancy implements Resources {
 
   #change(vm: Vm, by: 1 | -1): void {
     const { spec } = vm;
-    const { vcpu, memoryMib } = heldResources(vm);
+    const { vcpu, memoryMib } = reservedResources(vm);
     this.#vcpu += by * vcpu;
     this.#memoryMib += by * memoryMib;
     if (vm.power === 'stopped') {

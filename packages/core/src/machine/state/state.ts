@@ -36,7 +36,7 @@ export class ClusterState {
   #version = 0;
   /** Computed on first use: the simulator asks at every index, and n3xd uses `GradualHash` instead. */
   #hash: RecordHash | undefined;
-  /** Records that changed since they were last hashed. Never more than there are or were hashed. */
+  /** Records that changed since they were last hashed. Bounded by the records that exist or were hashed. */
   readonly #unhashed = new Map<string, RecordObject | null>();
 
   /** Creates an empty state, as a host has before its first snapshot. */
@@ -123,12 +123,12 @@ export class ClusterState {
     return this.#tables.hosts.membersVersion;
   }
 
-  /** Ids of the hosts that are unreachable, or that have a restart lease, in no particular order. The set is live. */
+  /** Ids of the hosts that are unreachable, or that have a restart lease, in no particular order. The set reflects later changes. */
   hostIds(which: 'unreachable' | 'restarting'): ReadonlySet<number> {
     return this.#tables.hosts[which];
   }
 
-  /** The records of a rollout's hosts. The object is live. */
+  /** The records of a rollout's hosts. The object reflects later changes. */
   rolloutHosts(rollout: string): Omit<RolloutHosts, 'put' | 'delete'> | undefined {
     return this.#tables.rolloutHosts.get(rollout);
   }
@@ -168,7 +168,7 @@ export class ClusterState {
     return this.#tables.indexes;
   }
 
-  /** Resource usage of a host. The object is live. */
+  /** Resource usage of a host. The object reflects later changes. */
   load(hostId: number): Occupancy {
     return this.#tables.indexes.of(hostId);
   }

@@ -26,7 +26,7 @@ export function clip(text: string, max: number): string {
   return text.length <= max ? text : `${text.slice(0, max - 3)}...`;
 }
 
-/** Changes that may still be taken back. */
+/** Changes that can still be rolled back. */
 interface Attempt {
   readonly steps: { readonly before: RecordObject | undefined; readonly after?: RecordObject }[];
   readonly events: ClusterEvent[];

@@ -11,9 +11,9 @@ import { wantedSpec, withFieldsOf } from '../../model/pending/pending.ts';
 import { withRoom } from '../../model/placement/reservation.ts';
 import {
   failoverWord,
-  heldResources,
   isFenced,
   type PastRevision,
+  reservedResources,
   type Vm,
   type VmSpec,
   vmResources,
@@ -69,7 +69,7 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | und
   if (host === undefined) return undefined;
   const loads = withoutVms(state.indexes, host.id, hostZone(host), [before]);
   const reserves = after.spec.reserve === true && before.spec.reserve === undefined;
-  const had = reserves ? heldResources(before) : vmResources(before);
+  const had = reserves ? reservedResources(before) : vmResources(before);
   const needs = vmResources(after);
   const newRules = !same(before.spec.placement, after.spec.placement) || !same(before.spec.labels, after.spec.labels);
   const against = misfits(reserves ? withRoom(after) : after, host, loads).filter(({ rule }) => {

@@ -53,9 +53,9 @@ export const hostFactsSchema = z.strictObject({
   commandFormats: z.tuple([z.int(), z.int()]),
   /** Whether its fencing watchdog could be armed, and how or why not. Absent before the first attempt. */
   fence: z.strictObject({ works: z.boolean(), message: z.string().max(256) }).optional(),
-  /** Set if the kernel's watchdog backs its fence up; see `kernel-watchdog.ts`. */
+  /** Set if the kernel's watchdog resets the host when fencing fails; see `kernel-watchdog.ts`. */
   resetSeconds: since(8, 'omit', z.int().min(1).max(600).optional()),
-  /** The last VM that still ran after its time, by `lateMs`, and the wall clock of its freeze. Absent if this n3xd knows of none. */
+  /** The last VM that was frozen late, by how many ms, and when by the wall clock. Absent if this n3xd knows of none. */
   lateFreeze: since(8, 'omit', z.strictObject({ vm: z.string().max(128), lateMs: z.int(), atMs: z.int() }).optional()),
   /** Its pools as detected. Absent when it has not looked. */
   pools: z.array(poolFactsSchema).max(POOLS_MAX).optional(),
@@ -67,11 +67,11 @@ export const hostFactsSchema = z.strictObject({
     'omit',
     z.strictObject({ vms: z.array(z.string().max(64)).max(64), volumes: z.int().min(0) }).optional(),
   ),
-  /** What it has made in a time that a recovery has lost: microVMs by name, volumes as `POOL/UID`. */
+  /** What it created after the state that a recovery went back to: microVMs by name, volumes as `POOL/UID`. */
   unrecorded: since(7, 'omit', z.strictObject({ vms: unrecordedSchema, volumes: unrecordedSchema }).optional()),
   /** The data that removals have set aside on it, as `OWNER@DATE-TIME`, the newest first. */
   setAside: since(8, 'omit', z.array(z.string().max(128)).max(SET_ASIDE_MAX).optional()),
-  /** Why its own firewall stops VMs on networks. Absent if it does not. */
+  /** How the host's own firewall blocks the traffic of VMs. Absent if it does not. */
   firewall: since(3, 'omit', z.string().max(256).optional()),
   /** Why it cannot shape the links of its VMs. Absent if it can, or need not. */
   shaping: since(3, 'omit', z.string().max(256).optional()),
@@ -147,11 +147,11 @@ export const hostSettingsSchema = z.strictObject({
 export type HostSettings = z.infer<typeof hostSettingsSchema>;
 
 /**
- * The host's place in the Raft group, as of the last applied configuration. `lost`: the cluster was recovered or
+ * The host's membership in the Raft group, as of the last applied configuration. `lost`: the cluster was recovered or
  * restored without it. Its name, key and VMs are still known, and it becomes a member again once it has joined again.
  */
 export const membershipSchema = z.enum(['joining', 'learner', 'voter', 'leaving', 'lost']);
-/** The host's place in the Raft group. */
+/** The host's membership in the Raft group. */
 export type Membership = z.infer<typeof membershipSchema>;
 
 export const hostSchema = z.strictObject({
@@ -183,7 +183,7 @@ export const hostSchema = z.strictObject({
   removed: z.enum(['givenUp', 'compromised']).optional(),
   /** Whether the leader can reach it. For display and placement only; safety never depends on it. */
   reachable: z.boolean(),
-  /** Set while it counts as unreachable although the leader hears it. */
+  /** Why it counts as unreachable although its messages reach the leader. */
   trouble: hostTroubleSchema.optional(),
   /** Set while an unreachable agent keeps its VMs for the cluster's `outageWaitSeconds`. */
   inOutage: z.literal(true).optional(),

@@ -217,7 +217,7 @@ export const vmStatusSchema = z.strictObject({
   bootedRunner: z.string().max(512).optional(),
   /** Store path of the runner whose system the guest has switched to since its boot. */
   switchedRunner: since(8, 'omit', z.string().max(512).optional()),
-  /** Set from the beginning of a switch until the guest has confirmed that it keeps the system. */
+  /** Set from the start of a switch until the guest has confirmed that it keeps the system. */
   switching: since(8, 'omit', z.literal(true).optional()),
   /** Why the build of this generation needs or needed a reboot, although the spec asks for a switch. */
   rebootCause: since(
@@ -225,7 +225,7 @@ export const vmStatusSchema = z.strictObject({
     'omit',
     z.strictObject({ generation: z.int().min(1), message: z.string().max(512) }).optional(),
   ),
-  /** Who has reported these runners. */
+  /** The confined host that reported these runners, if any. */
   agentId: agentIdSchema,
   /** The current or the booted runner, if n3x did not build it. */
   foreignRunner: since(8, 'omit', z.string().max(512).optional()),
@@ -233,21 +233,21 @@ export const vmStatusSchema = z.strictObject({
   evaluated: evaluatedSchema.optional(),
   /** Inputs of its last build. */
   built: since(3, 'omit', knownBuildSchema.optional()),
-  /** How often it was restarted recently after its process had ended. */
+  /** Number of recent automatic restarts after its process exited. */
   startedAgain: z.int().min(1).optional(),
   /** Set when n3x has given up starting it although it should run. */
   halt: haltSchema.optional(),
   /** Set when its last stop on this host had to kill it. */
   killed: since(6, 'omit', killedSchema.optional()),
-  /** How its host serves the disks and network cards of its process. */
+  /** The I/O backends of its disks and network cards. */
   io: since(7, 'omit', vmIoSchema).optional(),
-  /** QEMU's state while the guest stands still, such as `io-error`. */
+  /** QEMU's run state while the guest is paused, such as `io-error`. */
   runState: since(7, 'omit', z.string().max(64).optional()),
   /** Set while it has a process that can migrate live. */
   bootState: since(6, 'omit', bootStateSchema.optional()),
   /** Set while its process runs without KVM. */
   emulated: since(7, 'omit', z.literal(true).optional()),
-  /** Set from a pause after which its agent could not set its clock, until that works again. */
+  /** Set while the guest agent cannot correct the clock after a pause. */
   clockNotSet: since(7, 'omit', z.literal(true).optional()),
   /** The failed units that its guest has last reported. A guest from a user's flake needs `guest-switch` for that. */
   failedUnits: since(8, 'omit', failedUnitsSchema.optional()),
@@ -307,7 +307,7 @@ export const vmSchema = z.strictObject({
   poweredGeneration: z.int().optional(),
   /** Counts requested restarts. */
   restarts: z.int(),
-  /** Both counts after the last forced stop or reset. A process from before that is killed without a shutdown. */
+  /** `generation` and `restarts` after the last forced stop or reset. An older process is killed without a shutdown. */
   forced: z.strictObject({ generation: z.int(), restarts: z.int() }).optional(),
   /** Set by a delete request. The record is removed once the host has removed the VM. */
   deleting: z.boolean(),
@@ -320,29 +320,30 @@ export const vmSchema = z.strictObject({
   allocation: allocationSchema,
   assignment: assignmentSchema.nullable(),
   /**
-   * `released`: it holds no vCPUs and no memory, and its host does not start it. `kept`: it is stopped for some work, and
-   * holds them for its next start. Absent before command format 8.
+   * `released`: it reserves no vCPUs and no memory, and its host does not start it. `kept`: it is stopped for some work, and
+   * reserves them for its next start. Absent before command format 8.
    */
   room: z.enum(['released', 'kept']).optional(),
   /** Its last assignment, from a failover until it gets a host. Its process may be frozen there; see `frozen.ts`. */
   takenFrom: assignmentSchema
     .extend({
+      /** A fingerprint of the VM at that time. If it changes, the frozen process is not thawed. */
       wish: z.string(),
-      /** What that host carried then, with this VM. Absent before command format 8. */
+      /** The load of that host at the failover, including this VM. Absent before command format 8. */
       load: z.strictObject({ vcpu: z.number(), memoryMib: z.number() }).optional(),
     })
     .optional(),
   /** Wall clock of that failover, until it gets a host. Its guest has written nothing since. Absent before command format 8. */
   leaseEndedAtMs: z.number().optional(),
-  /** A longer grace that its process may still have; see `machine/vm/grace.ts`. */
+  /** Its previous, longer host-loss grace, which may still apply to the running process; see `machine/vm/grace.ts`. */
   formerGraceSeconds: z.int().min(1).optional(),
   /** Its volumes in the order of the spec, and then the declared ones; absent when n3x manages none for it. */
   volumes: z.array(vmVolumeSchema).max(VOLUMES_MAX).optional(),
   /** Where its own Nix code keeps data; see `vm-data.ts`. Absent if it never had such code, and before command format 8. */
   dataPlaces: z.array(dataPlaceSchema).optional(),
-  /** The places whose volumes were detached since its guest last ran. It does not start with an empty one there. */
+  /** Paths whose volumes were detached since its guest last ran. It must not start with an empty image or share there. */
   detachedPaths: z.array(placePathSchema).optional(),
-  /** Set while its host turns places into volumes, or back. */
+  /** Set while its host converts its `dataPlaces` into volumes, or back. */
   volumeTransfer: volumeTransferSchema.optional(),
   /** Why the last transfer has failed, and the Raft index of its request. */
   transferFailure: z.strictObject({ index: z.int().min(1), message: z.string().max(512) }).optional(),
@@ -379,7 +380,7 @@ export const vmSchema = z.strictObject({
   /** Why it got its last host, or why it is pending; absent when decided before decisions were recorded. */
   decision: decisionSchema.optional(),
   status: vmStatusSchema,
-  /** An update that waits. Only the values of `fields` count, such as `source.forwards`; see `pending.ts`. */
+  /** An update that waits for the next start. Only the values of `fields` count, such as `source.forwards`; see `pending.ts`. */
   pending: z.strictObject({ spec: vmSpecSchema, fields: z.array(z.string().max(64)).min(1) }).optional(),
   /** Set while its host adds its guest to the fencing watchdog, or removes it; see `machine/pending/fence.ts`. */
   fenceChange: z.strictObject({ index: z.int().min(1), isWatched: z.literal(true).optional() }).optional(),
@@ -402,7 +403,7 @@ export const vmSchema = z.strictObject({
   stateVersion: stateVersionSchema.optional(),
   /** The hardware revision that it was created with; the first when absent. Its spec may name another. */
   hardware: hardwareRevisionSchema.optional(),
-  /** Of an image-based VM. */
+  /** Only for an image-based VM. */
   identity: bootIdentitySchema.optional(),
   /** Of an image-based VM: its generation and `restarts` when its ssh keys last changed, and its former keys, oldest first. */
   keyChange: z
@@ -444,10 +445,10 @@ export function vmResources(vm: Vm): { vcpu: number; memoryMib: number } {
 }
 
 /**
- * Resources that a VM holds on its host. A VM that outgrew its host was never started with its new size, so it holds
+ * Resources that a VM reserves on its host. A VM that outgrew its host was never started with its new size, so it reserves
  * the requested size.
  */
-export function heldResources(vm: Vm): { readonly vcpu: number; readonly memoryMib: number } {
+export function reservedResources(vm: Vm): { readonly vcpu: number; readonly memoryMib: number } {
   if (vm.room === 'released') return NO_RESOURCES;
   return vm.moving?.cause === 'outgrown' ? vm.spec : vmResources(vm);
 }
@@ -481,7 +482,7 @@ export function vmFailover(spec: VmSpec): Failover {
   return isDisposableSpec(spec) && host === undefined && strategy !== 'manual' ? 'restart' : 'stay';
 }
 
-/** The value of `--failover` that a VM has. Typing it changes nothing, also where it is only the default. */
+/** The value of `--failover` that describes the VM, with the default filled in. Passing it again changes nothing. */
 export function failoverWord(spec: VmSpec): NonNullable<VmSpec['failover']> {
   return spec.failover ?? (vmFailover(spec) === 'stay' ? 'off' : 'restart');
 }
@@ -498,17 +499,17 @@ export function isFenced(spec: VmSpec): boolean {
   return vmFailover(spec) === 'restart';
 }
 
-/** Whether its host keeps it under the fencing watchdog. That begins before it may fail over. */
+/** Whether the fencing watchdog of its host covers it. When failover is turned on, this comes first. */
 export function isWatched({ spec, fenceChange }: Vm): boolean {
   return isFenced(spec) || fenceChange?.isWatched === true;
 }
 
-/** The priority of a VM, which decides whom it may preempt. */
+/** The priority of a VM, which decides which VMs it may preempt. */
 export function vmPriority(vm: Vm): number {
   return vm.spec.priority ?? 0;
 }
 
-/** Whether a spec gives up its data, or names none. Its modules may still have some: `vm-data.ts` has the whole answer. */
+/** Whether a spec is marked disposable, or declares no data. Its Nix modules may still declare some: see `vm-data.ts`. */
 export function isDisposableSpec(spec: VmSpec): boolean {
   return spec.disposable ?? (spec.source.kind === 'inline' && spec.source.volumes.length === 0);
 }
@@ -525,7 +526,7 @@ export function isHalted(vm: Vm): boolean {
   return halt.restarts === vm.restarts && halt.generation >= requestedGeneration(vm);
 }
 
-/** The spec with these volumes. That of a user's own flake has none, and stays as it is. */
+/** The spec with these volumes. The spec of a user's own flake lists no volumes, and is returned unchanged. */
 export function withVolumeSpecs(spec: VmSpec, volumes: readonly Volume[]): VmSpec {
   const { source } = spec;
   return source.kind === 'inline' ? { ...spec, source: { ...source, volumes: [...volumes] } } : spec;

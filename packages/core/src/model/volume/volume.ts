@@ -12,7 +12,7 @@ import { protectionSchema } from './protection.ts';
 /** The pool that every host has: a directory next to the state of its VMs. */
 export const DEFAULT_POOL = 'default';
 
-/** File systems of a guest's disk. With `none`, its content is the guest's business. */
+/** File systems of a guest's disk. With `none`, the guest decides what is on it. */
 export const diskFileSystemSchema = z.enum(['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat', 'none']);
 /**
  * File systems that a volume may have. `share` is an ext4 that the host mounts and shares. A volume never changes its
@@ -40,7 +40,7 @@ export const snapshotIdSchema = z.string().regex(/^s\d{1,16}$/, 'the id of a sna
 export const volumeOriginSchema = z.discriminatedUnion('type', [
   /** `uid` is the volume's uid in the snapshot. */
   z.strictObject({ type: z.literal('snapshot'), snapshot: snapshotIdSchema, uid: volumeUidSchema }),
-  /** A backup or a file. Whoever reads that creates the image, and the host only waits for it. Also a volume of a lost cluster. */
+  /** A backup or a file. The job that reads it creates the image, and the host only waits. Also a volume of a lost cluster. */
   z.strictObject({
     type: z.literal('outside'),
     /** MiB of data that it gets, if known. Absent before command format 8. */
@@ -67,7 +67,7 @@ export const volumePlaceSchema = z.strictObject({
   since: z.int().min(1),
   /** Raft index at which the move that brought it there, or into its pool, began; absent for data that was created there. */
   move: z.int().min(1).optional(),
-  /** Whether it had no VM when it came there. */
+  /** Set if it was moved there while detached. */
   alone: z.literal(true).optional(),
 });
 /** Where the data of a volume is. */
@@ -150,7 +150,7 @@ export const declaredVolumeSchema = vmVolumeSchema
 /** What is needed to create a declared volume. */
 export type DeclaredVolume = z.infer<typeof declaredVolumeSchema>;
 
-/** Data on its way between a VM's directory and its volumes. The guest is stopped meanwhile. */
+/** A transfer of data between a VM's directory and its volumes. The guest is stopped meanwhile. */
 export const volumeTransferSchema = z.strictObject({
   /** `adopt`: into the volumes. `release`: back into the directory. */
   type: z.enum(['adopt', 'release']),
@@ -158,7 +158,7 @@ export const volumeTransferSchema = z.strictObject({
   index: z.int().min(1),
   volumes: z.array(volumeUidSchema),
 });
-/** Data on its way between a VM's directory and its volumes. */
+/** A transfer of data between a VM's directory and its volumes. */
 export type VolumeTransfer = z.infer<typeof volumeTransferSchema>;
 
 /** The reason in the status of a VM whose guest is stopped for a transfer. */

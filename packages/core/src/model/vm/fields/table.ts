@@ -29,15 +29,15 @@ const BUILT = {
   privileged: false,
   isPrivate: false,
 } as const;
-/** The same, for a source of its NixOS system. */
+/** Like `BUILT`, for an input of its NixOS system. */
 const OF_SYSTEM = { ...BUILT, change: 'system' } as const;
 /** A part of the machine that the host applies at each start. */
 const AT_START = { ...BUILT, change: 'start' } as const;
-/** How the cluster treats the VM. The test of a backup does without it. */
+/** How the cluster treats the VM. The test VM of a backup does not get it. */
 const POLICY = { ...BUILT, change: 'immediate', rollback: 'kept', test: () => undefined } as const;
-/** The same, but it must suit the guest. So it goes back with its build. */
+/** Like `POLICY`, but it must suit the guest, so a rollback restores it with the build. */
 const FOR_GUEST = { ...POLICY, rollback: 'restored', suitsBuild: true } as const;
-/** Something that the VM borrows from its host. */
+/** A resource of the host that the VM uses, such as a device. */
 const BORROWED = {
   ...BUILT,
   test: () => undefined,
@@ -85,12 +85,12 @@ const INLINE: Rows<InlineSource, Exclude<keyof InlineSource, 'boot'>> = {
   },
   forwards: { ...BUILT, clone: clonedForwards, test: () => [], privileged: ofForwards },
   devices: { ...BORROWED, clone: leftOutAs('the device') },
-  // A folder can have many users.
+  // Several VMs can share a folder.
   shares: BORROWED,
   sshKeys: {
     ...BUILT,
     change: ({ source }) => (bootOf(source) === undefined ? 'build' : 'agent'),
-    // A rollback must not let a removed key in again. Only cloud-init's keys are no part of the build.
+    // A rollback must not let a removed key in again. That is possible only with cloud-init, whose keys are not in the build.
     rollback: ({ source }) => bootOf(source)?.cloudInit === true,
   },
   hardware: BUILT,
@@ -131,7 +131,7 @@ const SPEC: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
   labels: { ...POLICY, clone: clonedLabels, test: () => ({}) },
   readiness: {
     ...FOR_GUEST,
-    // A process shows nothing of its guest, and the other three need a network.
+    // A `process` probe says nothing about the guest, and the other three need a network.
     test: (probe) => (['process', 'tcp', 'http', 'command'].includes(probe.type) ? DEFAULT_READINESS : probe),
     privileged: ofProbe,
   },
