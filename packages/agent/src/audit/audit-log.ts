@@ -86,7 +86,7 @@ export class AuditLog {
     if (outcome === 'refused') {
       this.#refusals.add(line);
       if (!this.#published.take('', performance.now())) return;
-    } else if (principal === SOCKET_PRINCIPAL || !NEEDS_LINE.has(note.action ?? '')) {
+    } else if (principal === SOCKET_PRINCIPAL || note.action === undefined || !NEEDS_LINE.has(note.action)) {
       this.#access.add(line);
       if (this.#access.batches.failure === undefined) await this.#access.batches.now();
     } else if (!(await this.#access.addNow(line))) {

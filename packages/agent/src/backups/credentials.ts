@@ -57,7 +57,9 @@ async function readVariables(path: string, host: string): Promise<Record<string,
 export function sshOptions({ repository, sshKeyFile, knownHostsFile }: TargetSettings): string[] {
   const { user, port } = sftpLogin(repository) ?? {};
   return [
-    ...['-oBatchMode=yes', '-oConnectTimeout=15', '-oServerAliveInterval=30'],
+    '-oBatchMode=yes',
+    '-oConnectTimeout=15',
+    '-oServerAliveInterval=30',
     ...(sshKeyFile === undefined ? [] : ['-oIdentitiesOnly=yes', '-i', sshKeyFile]),
     ...(knownHostsFile === undefined ? [] : [`-oUserKnownHostsFile=${knownHostsFile}`]),
     ...(user === undefined ? [] : [`-oUser=${user}`]),

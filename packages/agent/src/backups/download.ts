@@ -33,7 +33,9 @@ const AHEAD_BYTES = 16 * MIB;
  * take turns instead of working together. The options are `SO_SNDBUFFORCE` and `SO_SNDBUF` of socket(7).
  */
 const WITH_BUFFER = [
-  ...['/bin/sh', '-c', 'command -v perl >/dev/null || exec "$@"; PERL_BADLANG=0 exec perl -e "$0" "$@"'],
+  '/bin/sh',
+  '-c',
+  'command -v perl >/dev/null || exec "$@"; PERL_BADLANG=0 exec perl -e "$0" "$@"',
   `setsockopt(STDOUT, 1, $_, ${AHEAD_BYTES}) and last for 32, 7; exec @ARGV; exit 127`,
 ];
 

@@ -130,9 +130,10 @@ function wordsFor(command: Command, argument: Argument | undefined): readonly st
 function valuesOf(option: Option): Pick<Expected, 'candidates' | 'source'> {
   // The verbs of `device` take folders too, but this flag does not.
   if (option.long === '--device') return { candidates: [], source: 'hardware' };
-  const source = OWN_NAMES.has(option.long ?? '')
-    ? undefined
-    : SOURCES[/<([\w-]+)(?:\.\.\.)?>/.exec(option.flags)?.[1] ?? ''];
+  const source =
+    option.long !== undefined && OWN_NAMES.has(option.long)
+      ? undefined
+      : SOURCES[/<([\w-]+)(?:\.\.\.)?>/.exec(option.flags)?.[1] ?? ''];
   return { candidates: plain(option.argChoices), ...(source === undefined ? {} : { source }) };
 }
 

@@ -5,8 +5,25 @@ import { vmNameIn } from '../sdk/requests/project-name.ts';
 
 /** Their names. */
 export const PAGES = [
-  ...['cluster', 'vms', 'hosts', 'volumes', 'images', 'backups', 'devices', 'networks', 'events', 'whatif'],
-  ...['rollouts', 'follows', 'sets', 'locks', 'projects', 'tokens', 'users', 'audit', 'settings'],
+  'cluster',
+  'vms',
+  'hosts',
+  'volumes',
+  'images',
+  'backups',
+  'devices',
+  'networks',
+  'events',
+  'whatif',
+  'rollouts',
+  'follows',
+  'sets',
+  'locks',
+  'projects',
+  'tokens',
+  'users',
+  'audit',
+  'settings',
 ];
 const WITH_NAMES = ['vms', 'hosts', 'rollouts', 'follows'];
 

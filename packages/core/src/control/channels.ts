@@ -43,7 +43,7 @@ function pauseMs({ sending, last, queue, settings }: Channel): number {
   if (last === undefined || hasTest(queue)) return 0;
   if (
     last.failure === undefined &&
-    queue.some(({ event, warning }) => event === 'began' && AT_ONCE.has(warning?.code ?? ''))
+    queue.some(({ event, warning }) => event === 'began' && warning !== undefined && AT_ONCE.has(warning.code))
   )
     return 0;
   return last.failure === undefined ? settings.afterSeconds * 1000 : backoffDelay(last.failures, RETRIES);

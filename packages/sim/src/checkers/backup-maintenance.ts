@@ -97,6 +97,6 @@ export function checkMaintenance(
   if (job.state === 'failed' && (job.type === 'copy' || job.type === 'verify')) checkWarned(state, job);
   if (job.type !== 'test') return;
   const hasPassed = changes.some(({ before, object }) => passedTests(before) !== passedTests(object));
-  if ((hasPassed || job.state === 'done') && !facts.booted.has(job.creates?.uid ?? ''))
+  if ((hasPassed || job.state === 'done') && (job.creates === undefined || !facts.booted.has(job.creates.uid)))
     throw new Violation(BACKUP_CHECKED, `the test of job ${job.name} has passed, but its guest has never run`);
 }

@@ -256,7 +256,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     if (type === 'backup') this.counts[isDone ? 'backupsMade' : 'backupsFailed'] += 1;
     if (type === 'prune' && !isDone) this.counts.prunesFailed += 1;
     if (type === 'prune' && isDone) this.#checkPruned(state, name, target);
-    if (type === 'delete' && isDone && this.#repository(target).snapshots.has(backup ?? ''))
+    if (type === 'delete' && isDone && backup !== undefined && this.#repository(target).snapshots.has(backup))
       throw new Violation(
         BACKUP_TOLD,
         `job ${name} says that backup ${shortId(backup ?? '')} is deleted, but it is there`,
@@ -418,9 +418,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
       if (!backup.isWhole) return `${name} still has a step of job ${backup.job}`;
       const life = this.#asked.get(backup.job)?.life;
       if (life?.removedIndex !== Number.POSITIVE_INFINITY) continue;
-      const schedule = this.#state()
-        ?.table('backupschedule')
-        .get(backup.schedule ?? '');
+      const schedule = this.#state()?.table('backupschedule').get(backup.schedule);
       if (backup.original !== undefined && schedule?.settings.copyTo !== name) continue;
       // The last good backup stays too, if a later one was stored but never reported.
       const { length } = this.#siblings(backup, own);

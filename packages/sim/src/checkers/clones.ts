@@ -27,7 +27,7 @@ function checkClone(state: ClusterState, source: Vm, clone: Vm): void {
     const from = origin?.type === 'snapshot' ? origin : undefined;
     const part = state
       .table('snapshot')
-      .get(from?.snapshot ?? '')
+      .get(from?.snapshot)
       ?.parts.find(({ uid }) => uid === from?.uid);
     if (original !== undefined && part?.line === lineOf(original)) continue;
     throw new Violation(

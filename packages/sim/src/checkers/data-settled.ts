@@ -101,7 +101,7 @@ function whyVolume(
   { state, living }: Scene,
   { uid, place, origin, sizeMib }: VmVolume | StoredVolume,
 ): string | undefined {
-  const host = living.get(place?.hostId ?? 0);
+  const host = place && living.get(place.hostId);
   if (host === undefined) return undefined;
   if (origin?.type === 'empty') return `volume ${uid} is not created yet`;
   if (origin?.type === 'snapshot') {

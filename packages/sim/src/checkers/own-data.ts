@@ -185,7 +185,7 @@ export class OwnDataRules implements WorldObserver {
     if (guest.isDisposable) return;
     for (const last of guest.data.values()) {
       if (last.epoch < guest.firstEpoch) continue;
-      const hasVolume = guest.paths.has(last.volume ?? '');
+      const hasVolume = last.volume !== undefined && guest.paths.has(last.volume);
       // The guest looks for the data of a volume at its mount point, whatever its build calls that place.
       const isThere = (path: string) =>
         hasVolume ? mountPointOf(path) === mountPointOf(last.path) : path === last.path;

@@ -38,7 +38,7 @@ function whyNotRestored(
     if (position < 0 && now?.uid !== old.uid) return `has lost its volume ${old.name}, which the backup lacks`;
     // An excluded volume that was lost with its host comes back empty.
     if (position < 0 || (position >= saved.length && state.host(old.place?.hostId) === undefined)) continue;
-    const content = filled.get(now?.uid ?? '');
+    const content = now && filled.get(now.uid);
     if (content === undefined || content !== saved[position])
       return `has ${old.name} at ${content}, and the backup at ${saved[position]}`;
     const kept = state.table('volume').get(old.uid);

@@ -87,14 +87,14 @@ export class SetRules {
   /** With `keep`, n3x never starts old programs on data that newer ones may have written. */
   #rolledBack(before: Vm | undefined, { name, memberOf, revision }: Vm): void {
     const booted = before?.status.bootedRunner;
-    if (this.#sets.get(memberOf?.set ?? '')?.onFailure !== 'keep' || booted === undefined) return;
+    if ((memberOf && this.#sets.get(memberOf.set))?.onFailure !== 'keep' || booted === undefined) return;
     if (booted !== revision?.runner)
       throw new Violation(SET_GATE, `${name} has run a newer build, and rolls back unasked`);
   }
 
   #updated(before: Vm | undefined, vm: Vm): void {
     const { memberOf, name } = vm;
-    const set = this.#sets.get(memberOf?.set ?? '');
+    const set = memberOf && this.#sets.get(memberOf.set);
     if (memberOf === undefined || set === undefined || set.uid !== memberOf.uid) return;
     this.#updates += 1;
     if (this.#failed.has(`${memberOf.uid}/${memberOf.template}`) && memberOf.template !== set.good) {
@@ -105,7 +105,7 @@ export class SetRules {
 
   /** A step that takes down an available member must leave enough others. */
   #takenDown(before: Vm | undefined, { memberOf, name }: Vm, what: string): void {
-    const set = this.#sets.get(memberOf?.set ?? '');
+    const set = memberOf && this.#sets.get(memberOf.set);
     if (set === undefined || before === undefined || !serves(before)) return;
     let down = 0;
     for (let ordinal = 0; ordinal < set.replicas; ordinal++) {

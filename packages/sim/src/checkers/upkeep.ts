@@ -111,7 +111,7 @@ export class UpkeepRules {
   }
 
   #works(state: ClusterState, vm: Vm | undefined): boolean {
-    return isUp(state, vm) && !this.#rebooting.has(vm.assignment?.hostId ?? 0);
+    return isUp(state, vm) && (vm.assignment === null || !this.#rebooting.has(vm.assignment.hostId));
   }
 
   #rollout(state: ClusterState, { name, state: now }: Rollout, isLeaders: boolean): void {

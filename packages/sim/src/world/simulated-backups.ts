@@ -209,7 +209,7 @@ export class SimulatedBackups {
   /** Only the changes since the base are read. If the parent is not of that base, the result never existed. */
   #read({ host }: Run, repository: Repository, { snapshot, parent }: BackupActionOf<'save'>): number[] | undefined {
     const { visible } = host.volumes;
-    const earlier = repository.snapshots.get(parent?.id ?? '');
+    const earlier = parent && repository.snapshots.get(parent.id);
     const contents = (snapshot?.parts ?? []).flatMap(({ uid }, position) => {
       const isSame = earlier !== undefined && parent?.base?.parts[position]?.uid === uid;
       const base = isSame ? visible.base({ snapshot: parent?.base?.id ?? '', uid }) : undefined;

@@ -131,7 +131,13 @@ function qemuCommand(qemu: string, kernel: string): [string, ...string[]] {
   return [
     qemu,
     ...['-M', IS_ARM ? 'virt,accel=kvm' : 'microvm,accel=kvm', '-cpu', IS_ARM ? 'host' : X86_CPU, '-m', '128'],
-    ...['-nodefaults', '-no-user-config', '-display', 'none', '-no-reboot', '-serial', 'stdio'],
+    '-nodefaults',
+    '-no-user-config',
+    '-display',
+    'none',
+    '-no-reboot',
+    '-serial',
+    'stdio',
     ...['-kernel', kernel, '-append', `${console} panic=-1`],
   ];
 }

@@ -105,7 +105,8 @@ export class NameServer {
     await rm(errors, { force: true });
     const inUnit = [
       ...(['systemd-run', '--quiet', '--collect', '--no-ask-password', `--unit=${this.#unit}`] as const),
-      ...['--description=n3x: names and addresses of guests', '--service-type=forking'],
+      '--description=n3x: names and addresses of guests',
+      '--service-type=forking',
       ...['--property=Restart=on-abnormal', `--property=StandardError=file:${errors}`],
       ...server,
     ] as const;

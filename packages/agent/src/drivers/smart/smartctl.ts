@@ -77,7 +77,12 @@ function inUnit(command: readonly string[], device: string): Parameters<Exec>[0]
   ];
   return [
     'systemd-run',
-    ...['--quiet', '--collect', '--no-ask-password', '--wait', '--pipe', '--service-type=oneshot'],
+    '--quiet',
+    '--collect',
+    '--no-ask-password',
+    '--wait',
+    '--pipe',
+    '--service-type=oneshot',
     '--description=n3x: health of a disk',
     ...settings.map((setting) => `--property=${setting}`),
     // The exit code is in the output, and must not count as a failed unit. systemd would replace a single dollar sign.

@@ -82,7 +82,10 @@ function lacksData({ volumes = [], spec, phase, assignment }: VmView): boolean {
 function ofNewerVms(cluster: Cluster, vms: readonly VmView[], all: readonly BackupView[]): BackupView[] {
   const recoveries = cluster.recoveries?.slice(-1) ?? [];
   const known = new Set(
-    vms.flatMap((vm) => [vm.uid, all.find((one) => idsOf(one).includes(vm.restoredFrom ?? ''))?.vmUid]),
+    vms.flatMap((vm) => [
+      vm.uid,
+      all.find((one) => vm.restoredFrom !== undefined && idsOf(one).includes(vm.restoredFrom))?.vmUid,
+    ]),
   );
   const newer = all
     .filter(({ vmUid, clusterId }) => !known.has(vmUid) && clusterId === recoveries[0]?.fromClusterId)
@@ -104,7 +107,8 @@ async function restoreVms(
   const lineage = [cluster.id, ...(cluster.recoveries ?? []).map(({ fromClusterId }) => fromClusterId)];
   const sources = new Set(vms.map(({ restoredFrom }) => restoredFrom));
   const all = listed.items.filter(
-    (one) => lineage.includes(one.clusterId ?? '') || idsOf(one).some((id) => sources.has(id)),
+    (one) =>
+      (one.clusterId !== undefined && lineage.includes(one.clusterId)) || idsOf(one).some((id) => sources.has(id)),
   );
   const own = vms.flatMap((vm) => (!vm.spec.disposable && ownBackup(vm, all)) || []);
   const newer = ofNewerVms(cluster, vms, all);

@@ -41,7 +41,8 @@ async function chooseVms(context: Context, names: readonly string[], options: Hi
   const project = options.allProjects === true || names.length > 0 ? undefined : context.chosenProject;
   const { items } = await context.call('listVms', { query: { ...context.consistency, project } });
   for (const { name, hostName, memberOf } of items) {
-    if (names.length > 0 ? sets.has(memberOf?.set ?? '') : hostName === (options.host ?? hostName)) vms.add(name);
+    if (names.length > 0 ? memberOf !== undefined && sets.has(memberOf.set) : hostName === (options.host ?? hostName))
+      vms.add(name);
   }
   return [...vms];
 }

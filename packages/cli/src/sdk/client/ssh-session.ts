@@ -34,7 +34,9 @@ function sshArguments({ url, mayAsk }: SshOptions): string[] {
   const { username, hostname, port, pathname } = new URL(url);
   const settings = ['ClearAllForwardings=yes', 'RemoteCommand=none', 'ConnectTimeout=10', 'ServerAliveInterval=15'];
   return [
-    ...['-T', '-a', '-x'],
+    '-T',
+    '-a',
+    '-x',
     ...[...settings, ...(mayAsk ? [] : ['BatchMode=yes'])].flatMap((setting) => ['-o', setting]),
     ...(username === '' ? [] : ['-l', username]),
     ...(port === '' ? [] : ['-p', port]),

@@ -80,7 +80,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
   override handle(input: DriverInput, nowMs: number): void {
     if (input.type !== 'backupMoved' && input.type !== 'backupDone') return;
     const action = input.type === 'backupDone' ? this.ended(input.token) : this.running.get(input.token);
-    const task = this.#tasks.get(action?.job ?? '');
+    const task = action && this.#tasks.get(action.job);
     if (action === undefined || task?.token !== input.token) return;
     task.waits = undefined;
     task.bytes = Math.max(task.bytes, input.bytes);

@@ -97,7 +97,7 @@ export class ComparedPart {
   /** Call this with each observation. */
   observe(observed: ObservedMirrors): void {
     if (this.#stage === 'ended') return;
-    const { link, ask, isComparing, hasCompared } = observed?.get(this.#part?.name ?? '')?.drbd ?? {};
+    const { link, ask, isComparing, hasCompared } = (this.#part && observed?.get(this.#part.name))?.drbd ?? {};
     const hasEnded = this.#stage === 'runs' && isComparing !== true;
     // A connection may break and return between two polls. A primary has asked then, and a secondary has read too little.
     if (link !== 'equal' || ask !== undefined || (hasEnded && hasCompared !== true)) this.#part = undefined;

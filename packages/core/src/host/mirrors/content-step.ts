@@ -68,7 +68,7 @@ export function withContent(
 export function isReadyForJob(state: ClusterState, volume: VmVolume, observed: ObservedMirrors): boolean {
   if (volume.origin === undefined || !isForMirror(state, volume)) return true;
   const known = mirrored(state, volume.mirror?.name ?? '');
-  const found = observed?.get(volume.mirror?.name ?? '');
+  const found = volume.mirror && observed?.get(volume.mirror.name);
   return known?.mirror.isBegun === true && isOpenFor(known, found, known.place.hostId) && !found.isFormatted;
 }
 

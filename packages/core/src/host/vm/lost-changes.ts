@@ -59,7 +59,7 @@ function runsAsRecorded(state: ClusterState, { assignment, status, lostGeneratio
  */
 export function isKeptForLostChanges(pass: Pass, guest: ObservedVm): boolean {
   const { state, hostId } = pass.input;
-  const isUnreported = pass.lost.has(guest.managed?.uid ?? '');
+  const isUnreported = guest.managed !== undefined && pass.lost.has(guest.managed.uid);
   if (guest.process === undefined) return isUnreported;
   const vm = ownerOf(state, guest);
   if (vm === undefined) return false;

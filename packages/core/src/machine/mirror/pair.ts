@@ -106,12 +106,7 @@ export function choosePairing(
     return { problem: `${who} must be up and have ${formatSizeMib(sizeMib)} free in a DRBD pool ${pool}` };
   }
   // DRBD cannot tell what that image lacks.
-  if (
-    state
-      .table('mirror')
-      .get(volume.mirror?.name ?? '')
-      ?.formerPeers?.includes(peer.id) === true
-  )
+  if (state.table('mirror').get(volume.mirror?.name)?.formerPeers?.includes(peer.id) === true)
     return { problem: `${peer.name} has yet to delete its old image` };
   const used = new Set([...state.table('mirror').all()].map(({ drbd }) => drbd?.port));
   // The search starts at another port each time, so that a removed host does not keep knocking at a port in use.

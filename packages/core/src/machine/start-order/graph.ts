@@ -42,7 +42,7 @@ export function cycleOf(state: ClusterState, name: string, predecessors: readonl
 export function successorsOf(state: ClusterState, { name, memberOf }: Vm): Vm[] {
   const { successors } = state.indexes;
   if (successors.size === 0) return [];
-  const names = new Set([...(successors.get(name) ?? []), ...(successors.get(memberOf?.set ?? '') ?? [])]);
+  const names = new Set([...(successors.get(name) ?? []), ...((memberOf && successors.get(memberOf.set)) ?? [])]);
   names.delete(name);
   return [...names].flatMap((one) => state.vm(one) ?? []);
 }

@@ -198,7 +198,9 @@ export function applyVolumeRecreate(tx: Transaction, command: VolumeCommand<'vol
   const failed = `VM ${vm.name} cannot get empty volumes beside its old ones`;
   const over = dataRefusal(tx.state, vm.name, failed, { before: vmVolumes(vm), after: [...volumes, ...left] });
   if (over !== undefined) return over;
-  const images = startImages({ ...vm, volumes }).filter(({ volume }) => renewed.includes(volume?.name ?? ''));
+  const images = startImages({ ...vm, volumes }).filter(
+    ({ volume }) => volume !== undefined && renewed.includes(volume.name),
+  );
   const unusable = imageRefusal(tx.state, vm.name, images);
   if (unusable !== undefined) return unusable;
   const what =

@@ -98,8 +98,26 @@ export function allVolumes({ volumes, excluded = [] }: Pick<SavedVm, 'volumes' |
 
 /** The kinds of settings that a restore can leave out. Most are named after their flag. */
 const LEFT_OUT_RULES = [
-  ...['host', 'require', 'feature', 'near', 'apart', 'at-most', 'label', 'max-loss', 'failover', 'vcpu', 'forward'],
-  ...['pool', 'mirror', 'address', 'network', 'secret', 'cdrom', 'device', 'share', 'start'],
+  'host',
+  'require',
+  'feature',
+  'near',
+  'apart',
+  'at-most',
+  'label',
+  'max-loss',
+  'failover',
+  'vcpu',
+  'forward',
+  'pool',
+  'mirror',
+  'address',
+  'network',
+  'secret',
+  'cdrom',
+  'device',
+  'share',
+  'start',
 ] as const;
 
 /** What a restore has left out, why, and how to put it back. `start`: a host has its data, but cannot run it. */

@@ -88,7 +88,8 @@ export async function get(first: URL, headers: Record<string, string>, patience:
   for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
     const response = await ask(url, reach, headers, patience);
     const { location } = response.headers;
-    if (location === undefined || !REDIRECTS.includes(response.statusCode ?? 0)) return { server: url.host, response };
+    if (location === undefined || !REDIRECTS.some((code) => code === response.statusCode))
+      return { server: url.host, response };
     response.destroy();
     url = webUrl(location, url);
     if (url.origin === first.origin) {

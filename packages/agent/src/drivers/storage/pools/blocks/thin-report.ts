@@ -32,8 +32,15 @@ const reportSchema = z.object({ report: z.array(z.object({ seg: z.array(rowSchem
 
 /** The options of `lvs` for {@link parseReport}. By default, LVM 2.03.26 and later would print their errors into the report. */
 export const REPORT_OPTIONS = [
-  ...['--config', 'log/report_command_log=0'],
-  ...['--all', '--segments', '--reportformat', 'json', '--units', 'b', '--nosuffix'],
+  '--config',
+  'log/report_command_log=0',
+  '--all',
+  '--segments',
+  '--reportformat',
+  'json',
+  '--units',
+  'b',
+  '--nosuffix',
   ...['--options', Object.keys(rowSchema.shape).join(',')],
 ];
 
