@@ -14,7 +14,7 @@ export const IMAGE_MUTATIONS: readonly Mutation[] = [
     replace: 'return undefined;',
   }),
   bug('cdrom-stays', 'a CD-ROM is never taken out of a running VM', IMAGES, {
-    find: 'id === (found.cdroms?.[at] ?? null)',
+    find: 'id === (observed.cdroms?.[drive] ?? null)',
     replace: 'id === null || id === found.cdroms?.[at]',
   }),
   bug('removed-key-forgotten', 'a VM forgets the ssh key that an update has replaced', IMAGES, {

@@ -132,7 +132,7 @@ export const RELAY_MUTATIONS: readonly Mutation[] = [
   ),
   bug(
     'leader-feeds-agents',
-    'the leader still replicates to agents that follow relays',
+    'the leader still replicates to agents that use relays',
     { budget: 30, workload: 'relays', profile: 'default', hosts: 3 },
     { find: 'consensus.node.setRelayed(relayed);', replace: '' },
   ),

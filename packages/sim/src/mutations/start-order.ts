@@ -16,8 +16,8 @@ export const START_ORDER_MUTATIONS: readonly Mutation[] = [
     'a VM waits only before its first start for a request',
     { ...CALM, profile: 'crashing' },
     {
-      find: 'last?.wish === wish && last.isUsed !== true',
-      replace: 'last?.wish === wish',
+      find: 'last?.startKey === startKey && last.isUsed !== true',
+      replace: 'last?.startKey === startKey',
     },
   ),
   bug('booting-counts-as-ready', 'a predecessor on the same host counts as ready once it has a process', DARK, {

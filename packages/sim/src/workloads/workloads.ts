@@ -85,7 +85,7 @@ const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
 function relayed(name: string, like: string, more: Partial<Workload> = {}): Record<string, Workload> {
   const base = OF_SMALL_CLUSTERS[like];
   assert(base !== undefined, `there is a workload ${like}`);
-  const summary = `like ${like}, with agents that follow relays as in a large cluster`;
+  const summary = `like ${like}, with agents that use relays as in a large cluster`;
   return { [name]: { ...base, name, summary, agents: 4, directHosts: 3, ...more } };
 }
 
