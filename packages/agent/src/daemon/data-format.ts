@@ -4,7 +4,7 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import type { DataDirectory } from '../store/data-directory.ts';
 import type { LoopShell } from './loop-shell.ts';
 
-/** Follows the command format in force until the shell stops. After a failure, the next start tries again. */
+/** Tracks the command format in force until the shell stops. After a failure, the next start tries again. */
 export function followCommandFormat(
   shell: Pick<LoopShell, 'state' | 'subscribe'>,
   data: Pick<DataDirectory, 'raiseFormat'>,

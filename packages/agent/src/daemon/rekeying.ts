@@ -39,7 +39,7 @@ export interface RekeyingParts {
   beforePeerKey(limits: Limits): Promise<void>;
 }
 
-/** Follows the cluster's requests for new keys. */
+/** Handles the cluster's requests for new keys. */
 export class Rekeying {
   readonly #parts: RekeyingParts;
   readonly #end = new AbortController();

@@ -1,4 +1,4 @@
-/** Follows a drain until the host is empty and its VMs have started elsewhere, or it cannot get there. */
+/** Polls a drain until the host is empty and its VMs have started elsewhere, or it cannot get there. */
 
 import type { DrainView } from '@n3x/core/api/move-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';

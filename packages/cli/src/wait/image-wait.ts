@@ -1,4 +1,4 @@
-/** Follows an image until a host has made it. */
+/** Polls an image until a host has made it. */
 import type { ImageView } from '@n3x/core/api/image-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';

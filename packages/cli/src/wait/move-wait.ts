@@ -1,4 +1,4 @@
-/** Follows the move of a VM until it runs on its new host. */
+/** Polls the move of a VM until it runs on its new host. */
 
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';

@@ -1,4 +1,4 @@
-/** Follows a rollout until it needs a user or is over. */
+/** Polls a rollout until it needs a user or is over. */
 import type { RolloutDetail, RolloutHostView } from '@n3x/core/api/rollout-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';
@@ -38,7 +38,7 @@ export function changedHosts(before: RolloutDetail | undefined, now: RolloutDeta
   });
 }
 
-/** Follows a rollout until a condition holds, and gives its last state. Rejects with `CommandFailure` when time is up. */
+/** Polls a rollout until a condition holds, and gives its last state. Rejects with `CommandFailure` when time is up. */
 export async function followRollout(
   context: Context,
   name: string,

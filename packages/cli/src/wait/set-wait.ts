@@ -1,4 +1,4 @@
-/** `--wait` for a set: follows it until all of its VMs are as asked, or its update has failed. */
+/** `--wait` for a set: polls it until all of its VMs are as asked, or its update has failed. */
 
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';

@@ -1,4 +1,4 @@
-/** Follows a snapshot until its host has taken it. */
+/** Polls a snapshot until its host has taken it. */
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';

@@ -1,4 +1,4 @@
-/** Follows a volume while it is moved, restored or enlarged. */
+/** Polls a volume while it is moved, restored or enlarged. */
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';

@@ -15,7 +15,7 @@ export const IMAGE_MUTATIONS: readonly Mutation[] = [
   }),
   bug('cdrom-stays', 'a CD-ROM is never taken out of a running VM', IMAGES, {
     find: 'id === (observed.cdroms?.[drive] ?? null)',
-    replace: 'id === null || id === found.cdroms?.[at]',
+    replace: 'id === null || id === observed.cdroms?.[drive]',
   }),
   bug('removed-key-forgotten', 'a VM forgets the ssh key that an update has replaced', IMAGES, {
     find: '?? []), ...keysOf(vm.spec)];',

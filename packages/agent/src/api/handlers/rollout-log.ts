@@ -6,7 +6,7 @@ import type { Call } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
 import { knownObject } from '../calls/unknown-object.ts';
 import { mayPass } from './on-host.ts';
-import { followPart } from './rollout-part.ts';
+import { trackPart } from './rollout-part.ts';
 import { openTunnel } from './vm-streams.ts';
 
 /** `GET /v1/rollouts/:name/hosts/:host/log` */
@@ -28,7 +28,7 @@ export async function getRolloutLog(call: Call<'getRolloutLog'>): Promise<void> 
     const tunnel = await openTunnel(backend, { type: 'there', hostId, hostName }, timeoutMs, '');
     return await forwardRequest(tunnel, request, reply, timeoutMs, hostName, '');
   }
-  const part = followPart(backend, rollout, hostId);
+  const part = trackPart(backend, rollout, hostId);
   try {
     const { createdIndex, createdAtMs } = rollout;
     const signal = AbortSignal.any([call.signal, part.through]);

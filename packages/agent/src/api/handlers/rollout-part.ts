@@ -16,8 +16,8 @@ export interface RolloutPart {
   readonly stop: () => void;
 }
 
-/** Follows the part of a host until `stop` is called. */
-export function followPart(backend: ApiBackend, { name, createdIndex }: Rollout, hostId: number): RolloutPart {
+/** Tracks the part of a host until `stop` is called. */
+export function trackPart(backend: ApiBackend, { name, createdIndex }: Rollout, hostId: number): RolloutPart {
   const built = new AbortController();
   const through = new AbortController();
   let timer: NodeJS.Timeout | undefined;

@@ -5,7 +5,7 @@ import type { VolumeAction } from '@n3x/core/ports/volumes';
 import { type Attributes, childOf, newSpanId, rootOf, type Span, type SpanSink } from './span.ts';
 import type { VmTraces } from './vm-traces.ts';
 
-/** Follows actions until they are done. The loop has at most one for each VM and volume. */
+/** Tracks actions until they are done. The loop has at most one for each VM and volume. */
 export class ActionSpans {
   readonly #sink: SpanSink;
   readonly #vms: VmTraces;

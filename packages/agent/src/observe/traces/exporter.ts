@@ -134,7 +134,7 @@ export class Exporter implements SpanSink {
     journal.log('warn', 'trace.exportFailed', { endpoint: this.#config.endpoint, message, dropped: counts.dropped });
   }
 
-  /** Follows steps of the wall clock. That clock has only whole ms, so smaller differences mean nothing. */
+  /** Tracks steps of the wall clock. That clock has only whole ms, so smaller differences mean nothing. */
   #origin(): number {
     const measured = Date.now() - performance.now();
     if (Math.abs(measured - this.#originMs) > 2) this.#originMs = measured;

@@ -25,7 +25,7 @@ interface Attempt {
   code?: string;
 }
 
-/** Follows requests until their answer is complete. */
+/** Tracks requests until their answer is complete. */
 export class RequestSpans {
   readonly #sink: SpanSink;
   readonly #byAnswer = new WeakMap<ServerResponse, Attempt>();

@@ -75,7 +75,7 @@ export class VmTraces {
     return undefined;
   }
 
-  /** Follows a change that `request` has caused. Returns the root of the trace that it begins. */
+  /** Tracks a change that `request` has caused. Returns the root of the trace that it begins. */
   changed(
     { kind, name, index, object: vm, before }: ObjectChange,
     request: SpanContext | undefined,

@@ -1,4 +1,4 @@
-/** Follows what a guest shows without being asked: on its console, and by a reboot within its process. */
+/** Tracks what a guest shows without being asked: on its console, and by a reboot within its process. */
 import {
   crashIn,
   showsEmergency,
