@@ -37,7 +37,7 @@ t.test('a VM is placed and built without waiting for a tick', async (t) => {
         orderShutdown: () => undefined,
       },
       fence: { arm: () => undefined, enforce: () => undefined },
-      networks: { keep: () => undefined, hold: () => undefined },
+      networks: { keep: () => undefined, assignAddress: () => undefined },
       system: { perform: () => undefined, cancel: () => undefined },
       volumes: { perform: () => undefined },
       journal: {

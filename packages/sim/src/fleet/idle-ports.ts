@@ -3,7 +3,7 @@ import type { Ports } from '@n3x/core/ports/ports';
 
 /** All that a loop needs, except for storage, transport and randomness. */
 export const IDLE_PORTS: Omit<Ports, 'storage' | 'transport' | 'random'> = {
-  networks: { keep: () => undefined, hold: () => undefined },
+  networks: { keep: () => undefined, assignAddress: () => undefined },
   system: { perform: () => undefined, cancel: () => undefined },
   volumes: { perform: () => undefined },
   driver: {
