@@ -133,7 +133,7 @@ await t.test('an evacuation, and a plan that evens the hosts out again', async (
     const counts = cluster.hosts.map(running);
     return counts.every(({ length }) => length === 1);
   });
-  t.match((await n1.ctl(['cluster', 'rebalance', '--dry-run'])).stdout, /^nothing to be gained/);
+  t.match((await n1.ctl(['cluster', 'rebalance', '--dry-run'])).stdout, /^nothing to move/);
   const gone = await n1.ctl(['host', 'evacuate', 'n3'], { timeoutMs: MOVES_MS });
   t.match(gone, { code: 0, stdout: /^host n3: drained \(1 VM moved\)/ });
   await until('it runs elsewhere', MOVES_MS, async () => {

@@ -145,7 +145,7 @@ t.test('a copy that was damaged on its disk is not passed on', async (t) => {
   await rename(damaged, file(one));
   await rm(file(two));
   const problem = await until('the copy fails', WAIT_MS, async () => (await show('base')).hosts[1]?.problem ?? false);
-  t.match(problem, /has another digest/);
+  t.match(problem, /has a different digest/);
   t.match((await one.call(['work', 'list'])).stdout, /image\/base +copying/);
   await writeFile(file(one), DISK, { flag: 'r+' });
   await onBoth('base');
@@ -172,7 +172,7 @@ t.test('wrong input gets one line, and leaves no file', async (t) => {
     Promise.all([one, two].flatMap((host) => [pool(host), host.stateDirectory]).map((path) => namesIn(path)));
   const before = await vmFiles();
   for (const [args, line] of [
-    [['bad', made('in')], /names another file/],
+    [['bad', made('in')], /refers to another file/],
     [['bad', made('huge')], /has 1024.0 TiB, which is more than the limit/],
     [['bad', `${SERVER}/broken`], /the download from \S+ broke off/],
     [['bad', `${SERVER}/page`], /web page/],

@@ -38,7 +38,7 @@ await t.test('a VM runs on while n3xd of its host is away for longer than a leas
     const items = await n1.hosts();
     return items.every(({ facts }) => facts?.fence?.works === true);
   });
-  t.match((await n1.ctl(['cluster', 'status'])).stdout, /Restarts: +n3xd may be away for \d+\w /);
+  t.match((await n1.ctl(['cluster', 'status'])).stdout, /Restarts: +n3xd may be down for \d+\w /);
   await n1.json(['host', 'cordon', 'n1']);
   await n1.json(['host', 'cordon', 'n2']);
   await n1.json(['vm', 'create', 'web', '--memory', '96M', '--ready', 'process']);

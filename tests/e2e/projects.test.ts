@@ -25,7 +25,7 @@ t.test('projects on three hosts', { timeout: 400_000 }, async (t) => {
   t.match(await two.ctl(['project', 'create', 'shop', 'vms=2', 'memory=300M', 'vcpu=1..']), {
     code: 0,
     stdout:
-      'project shop: created (vms 0 of 2 at most, vcpu 0; 1 guaranteed, of which 0 run, memory 0 of 300M at most)\n',
+      'project shop: created (vms 0 of 2 at most, vcpu 0 (1 guaranteed, 0 placed on hosts), memory 0 of 300M at most)\n',
   });
   const served = ['--forward', `${port}:80`, '--ready', 'http:80'];
   await one.json(['vm', 'create', 'web', '--project', 'shop', ...guest, ...served]);

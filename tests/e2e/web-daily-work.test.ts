@@ -35,7 +35,7 @@ async function firstVm(t: Test, manner: { width: number; keyboard: boolean }): P
   await me.fill({ Name: 'web' });
   await me.choose('Disk image', 'Upload a file…');
   await me.pick('disk.raw');
-  await me.fill({ Memory: '256M', Disk: '256M', 'Password of root': PASSWORD, 'Repeat it': PASSWORD });
+  await me.fill({ Memory: '256M', Disk: '256M', 'Root password': PASSWORD, 'Repeat it': PASSWORD });
   const { lines, sent } = await me.submit('create', /Upload.*disk-raw.*n1/);
   t.notMatch(lines.join() + sent, 'sesame', 'the password stays in the browser');
 

@@ -38,7 +38,7 @@ await t.test('VMs are created and changed', { timeout }, async (t) => {
   t.match(await me.dryRun(), 'Fill in: Name, Disk image');
   await me.look('create-empty');
   const password = "a long pass phrase's $& ".repeat(3);
-  await me.fill({ 'Password of root': password, 'Repeat it': password });
+  await me.fill({ 'Root password': password, 'Repeat it': password });
   await me.dryRun();
   const [hash, salt = ''] = /\$6\$(.{16})\$.{86}/.exec(String(await me.page.locator('dialog').textContent())) ?? [];
   t.equal(`${hash}\n`, String(execFileSync('busybox', ['mkpasswd', '-m', 'sha512', password, salt])));
@@ -47,7 +47,7 @@ await t.test('VMs are created and changed', { timeout }, async (t) => {
     [{ Name: '-q' }, /would fail.*name: /],
     [{ Name: 'web' }, /would fail.*web: choose another name/],
     [{ Name: 'app', Memory: ODD }, /would failMemory: /],
-    [{ Memory: '60T' }, /take note.*memory/],
+    [{ Memory: '60T' }, /with warnings.*memory/],
   ] as const) {
     await me.fill(texts);
     t.match(await me.dryRun(), says);

@@ -139,7 +139,9 @@ export function testDisk(server: Server): void {
     const full = await openVault(t, server, { diskMib: 8 });
     const roomy = await openVault(t, server, { diskMib: 128 });
     await t.rejects(full.start({ fullMs: 400 })().run(['backup']), { message: /is full/ });
-    await t.rejects(roomy.start({ fullMs: 400, stallMs: 3000 })().run(['backup']), { message: /has moved for 3 s/ });
+    await t.rejects(roomy.start({ fullMs: 400, stallMs: 3000 })().run(['backup']), {
+      message: /no data was transferred for 3 s/,
+    });
   });
 
   withEachRestic('a disk without a free byte is checked, and pruned', async (t) => {

@@ -76,7 +76,9 @@ withEachRestic('a backup does not pass a lock that it cannot read', async (t) =>
 withEachRestic('a transfer that stalls is ended', async (t) => {
   const { start, save, meet } = await behindRelay(t);
   meet(/^POST data/, 'silent');
-  await t.rejects(save(MIB, start({ stallMs: 2000 })()), { message: /does not answer \(nothing has moved for 2 s\)/ });
+  await t.rejects(save(MIB, start({ stallMs: 2000 })()), {
+    message: /does not answer \(no data was transferred for 2 s\)/,
+  });
 });
 
 t.test('a slow transfer goes on, and a lost connection is no damage', async (t) => {

@@ -62,7 +62,10 @@ await t.test('a disruption budget keeps a host from rebooting, and the node ends
   const boot = await bootOf(n2);
   await reboot('budget', '--host-timeout 30s n2');
   t.same(await rollouts.ended(t, 'budget'), { n2: 'returned' });
-  t.match(await rollouts.reason('budget', n2), /^the hook before its turn failed: it did not end within 30 s/);
+  t.match(
+    await rollouts.reason('budget', n2),
+    /^the hook that runs before its update failed: it did not end within 30 s/,
+  );
   t.match(await sh(n1, 'n3xctl rollout logs n2'), 'disruption budget');
   t.same([await isCordoned(), await bootOf(n2), await kubectl('get pods -o name')], [false, boot, 'pod/db\n']);
 });
@@ -109,6 +112,6 @@ await t.test('a hook is repeated after the death of n3xd, and a failed second ho
     'the rollout pauses',
     async () => (await n1.ask<{ state: string }>('/v1/rollouts/own')).state !== 'running',
   );
-  t.match(await sh(n1, 'n3xctl rollout status own'), /paused.*the hook after its turn failed/s);
+  t.match(await sh(n1, 'n3xctl rollout status own'), /paused.*the hook that runs after its update failed/s);
   t.equal(await n3.read('srv/hooks'), 'before reboot\nbefore reboot\nafter reboot\n');
 });

@@ -93,7 +93,7 @@ await t.test('no token is in a store, a command line or a log', async (t) => {
 await t.test('an agent goes only when its pods may', async (t) => {
   await guardedPod(kubectl, 'lab-agent-1');
   t.match(await tried('k3s scale lab --agents 1'), { code: 2, stderr: /--yes/ });
-  t.match(await tried('k3s scale lab --servers 5'), { code: 7, stderr: /no place for 5/ });
+  t.match(await tried('k3s scale lab --servers 5'), { code: 7, stderr: /no capacity for 5/ });
   t.match(await tried('k3s scale lab --agents 0 --yes --timeout 60s'), { stderr: /disruption budget/ });
   t.match(await nodes(), [
     ['lab-agent-0', /^Ready$/],

@@ -43,8 +43,8 @@ function browse(from: Host, path: string, key: string, ...more: string[]): Promi
 
 await t.test('it must be free, and in the subnet of the hosts', async (t) => {
   for (const [address, stderr] of [
-    ['10.77.0.2', /host n2 has it/],
-    [LAB_ADDRESS, /machine [0-9a-f:]+ has it/],
+    ['10.77.0.2', /host n2 already uses that address/],
+    [LAB_ADDRESS, /machine [0-9a-f:]+ already uses that address/],
     ['192.0.2.1', /same subnet/],
   ] as const) {
     t.match(await lab.host('n1').ctl(['cluster', 'set', `address=${address}`]), { code: 7, stderr });

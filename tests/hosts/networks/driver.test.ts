@@ -257,7 +257,7 @@ async function inside(t: Test): Promise<void> {
   await t.test('a link of somebody else is left alone, and told', async (t) => {
     await one.must('ip', 'link', 'add', 'n3-br43', 'type', 'bridge');
     keep([OTHER]);
-    await one.has({ lan: '', other: /n3-br43 that n3xd has not made/ });
+    await one.has({ lan: '', other: /n3-br43 that n3xd did not create/ });
     await two.has({ lan: '', other: '' });
     t.match(await one.must('ip', 'link', 'show', 'n3-br43'), /state DOWN/);
     await one.must('ip', 'link', 'delete', 'n3-br43');

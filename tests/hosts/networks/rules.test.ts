@@ -106,7 +106,7 @@ await inOwnNetwork(t, import.meta.url, async (t) => {
   await t.test('a running guest cannot take the port of a program of its host', async (t) => {
     const end = await host.serve(22, 'the host');
     await keep({}, [{ protocol: 'tcp', hostPort: 22, address: '10.7.0.3', guestPort: 80 }]);
-    await soon('the host says so', () => /port 22\/tcp does not lead to VM vm3/.test(host.facts.firewall ?? ''));
+    await soon('the host says so', () => /port 22\/tcp is not forwarded to VM vm3/.test(host.facts.firewall ?? ''));
     t.equal(await other.ask(host.address, 22), 'the host');
     end();
     await soon('it gets the port afterwards', async () => (await other.ask(host.address, 22)) === 'b');

@@ -130,7 +130,8 @@ export class Authenticator {
   async #fromMember(request: IncomingMessage, hostId: number, route: Route | undefined): Promise<Arrival> {
     const state = this.#host.state();
     // Without a state, this host cannot tell whom to trust.
-    if (state === null) throw new N3xError('N3X_NOT_INITIALISED', `host ${this.#host.local().name} is in no cluster`);
+    if (state === null)
+      throw new N3xError('N3X_NOT_INITIALISED', `host ${this.#host.local().name} belongs to no cluster`);
     if (isConfined(state, hostId)) throw this.#keptOut(state.host(hostId)?.name, hostId, route);
     const named = request.headers[CALLER_HEADER];
     if (named === undefined) return { via: 'socket', identity: 'socket', isForwarded: true };
@@ -141,11 +142,11 @@ export class Authenticator {
   /** The answer to a host that is not trusted. No request of such a host reaches a handler. */
   #keptOut(member: string | undefined, hostId: number, route: Route | undefined): N3xError {
     const name = member ?? String(hostId);
-    const message = `host ${name} is an agent, and may only do what concerns itself: run this on a server`;
+    const message = `host ${name} is an agent, and may only change its own records: run this on a server`;
     const error = new N3xError('N3X_FORBIDDEN', message);
     if (route !== ROUTES.getHost) return this.#refused(error, route, { principal: `host:${name}` });
     // A leaving host asks for itself until the status is 404. The audit log does not need each question.
-    return member === undefined ? new N3xError('N3X_NOT_FOUND', `host ${name} is no member`) : error;
+    return member === undefined ? new N3xError('N3X_NOT_FOUND', `host ${name} is not a member of the cluster`) : error;
   }
 
   async #withKey(

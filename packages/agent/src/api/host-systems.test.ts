@@ -83,7 +83,7 @@ t.test('a host compares its system with the flake of its last rollout, or as ask
   };
   const { cluster, get } = await twoHosts(t, { compare });
   const path = '/v1/hosts/n2/differences';
-  t.match((await get(path)).json, { error: { message: /^no rollout with a flake had host n2/ } });
+  t.match((await get(path)).json, { error: { message: /^no rollout with a flake has included host n2/ } });
   rollOut(cluster, 'spring');
   t.match((await get(path)).json, { host: 'n2', to: { path: NEW }, packages: ['systemd 1 → 2'] });
   await get(`${path}?from=1`);

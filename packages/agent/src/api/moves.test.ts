@@ -55,7 +55,7 @@ t.test('a VM is moved to the host that is named, or to the best one', async (t) 
   const migrate = (name: string, body: object = {}) => call(socket, 'POST', `/v1/vms/${name}/migrate`, body);
   await call(socket, 'POST', '/v1/vms', { name: 'web', spec: SPEC });
   t.match(await migrate('wev'), { status: 404, json: { error: { message: /did you mean web\?/ } } });
-  t.match(await migrate('web'), { status: 422, json: { error: { message: /^VM web has no host to leave/ } } });
+  t.match(await migrate('web'), { status: 422, json: { error: { message: /^VM web is not on any host/ } } });
   cluster.assign('web', 1);
   t.match(await migrate('web', { host: 'n9' }), { status: 404 });
   t.match(await migrate('web', { host: 'n1' }), {

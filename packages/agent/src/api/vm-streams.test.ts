@@ -307,7 +307,7 @@ t.test('a port of a guest, here and through the other host', async (t) => {
 
 t.test('a port that cannot be had', async (t) => {
   const { one, two } = await twoHosts(t);
-  const ways = ['vsock: nobody listens in the guest'];
+  const ways = ['vsock: nothing listens on it in the guest'];
   for (const { host } of [one, two]) {
     host.ports = async (_, port) => {
       throw new N3xError('N3X_UNREACHABLE', `port ${port} cannot be reached`, { details: { ways } });
@@ -315,7 +315,7 @@ t.test('a port that cannot be had', async (t) => {
   }
   for (const name of ['db', 'web']) {
     const text = await readUntil(askUpgrade(one.socket, `${name}/tunnel`, 'n3x-tunnel'), /\}\}\}?$/);
-    t.match(text, /^HTTP\/1\.1 502 [\s\S]*"ways":\["vsock: nobody listens in the guest"\]/, name);
+    t.match(text, /^HTTP\/1\.1 502 [\s\S]*"ways":\["vsock: nothing listens on it in the guest"\]/, name);
   }
   const cases: [path: string, message: RegExp][] = [
     ['db/tunnel?port=0', /port: must be at least 1/],

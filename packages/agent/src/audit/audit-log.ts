@@ -50,7 +50,8 @@ export class AuditLog {
     this.#config = config;
     this.#host = host;
     this.#journal = journal;
-    const message = 'the audit log is at its size limit, and has lost a file early: raise audit.max_size';
+    const message =
+      'the audit log is at its size limit, so a file was deleted before its retention ended: raise audit.max_size';
     const series = (name: SeriesName): Series =>
       new Series({
         directory: join(config.directory, name),

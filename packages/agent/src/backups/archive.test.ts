@@ -52,7 +52,7 @@ t.test('archives of VMs', async (t) => {
     t.same(accepted, []);
     const last = archive.indexOf('volumes/00/00000034');
     const index = archive.indexOf('whole.json');
-    await t.rejects(read(Buffer.concat([archive.subarray(0, last), archive.subarray(index)])), /pieces are not those/);
+    await t.rejects(read(Buffer.concat([archive.subarray(0, last), archive.subarray(index)])), /pieces do not match/);
   });
 
   await t.test('a text that is too long for its VM is refused before it is read', async (t) => {

@@ -163,7 +163,7 @@ export async function readArchive(
   for await (const [name, data] of files) {
     if (name === INDEX_FILE) {
       const rest = await list.cutFrom(data);
-      if (rest === undefined) throw damaged(what, `its pieces are not those in ${INDEX_FILE}`);
+      if (rest === undefined) throw damaged(what, `its pieces do not match ${INDEX_FILE}`);
       const index = indexSchema.safeParse(parseJson(rest)).data;
       if (index?.manifest !== (await sha256(first)))
         throw damaged(what, `${MANIFEST_FILE} does not match ${INDEX_FILE}`);
@@ -173,7 +173,7 @@ export async function readArchive(
     const volume = manifest.volumes[position];
     const isInOrder = position > end.position || (position === end.position && offset >= end.offset);
     if (volume === undefined || !isInOrder || data.length === 0 || offset + data.length > volume.sizeMib * MIB) {
-      throw damaged(what, 'it has a file that is no piece of its volumes');
+      throw damaged(what, 'it contains a file that belongs to none of its volumes');
     }
     if ((await sha256(data)) !== hash) throw damaged(what, `volume ${volume.name} has wrong data after byte ${offset}`);
     await sink.piece(position, offset, data);

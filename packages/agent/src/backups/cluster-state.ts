@@ -45,7 +45,7 @@ export function stateFile(
   state: ClusterState,
   host: { readonly name: string; readonly term: number; readonly version: string },
 ): { readonly header: BackupHeader; readonly frames: AsyncIterable<Uint8Array> } {
-  assert(state.cluster !== undefined, 'only a member has a state to back up');
+  assert(state.cluster !== undefined, 'this host belongs to no cluster, so it has no state to back up');
   const header: BackupHeader = {
     format: BACKUP_FORMAT,
     n3xVersion: host.version,

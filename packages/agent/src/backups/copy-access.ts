@@ -56,7 +56,10 @@ export async function copyAccess(from: TargetSettings, to: TargetSettings, host:
   const target = await accessTo(to, host.name);
   const both = [from, to];
   if (both.every(({ repository }) => repository.startsWith('s3:')) && from.credentialsFile !== to.credentialsFile)
-    throw new N3xError('N3X_REFUSED', 'restic cannot copy between two logins for S3: use one credentials file');
+    throw new N3xError(
+      'N3X_REFUSED',
+      'restic cannot copy between S3 targets with different credentials: use one credentials file',
+    );
   // Each REST login is in its URL. restic would send these two to a server that has none.
   const {
     RESTIC_REST_USERNAME: _user,

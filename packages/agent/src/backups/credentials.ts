@@ -31,7 +31,7 @@ async function checkFile(what: string, path: string, host: string): Promise<void
   const isPlain = found?.isFile() === true && found.size > 0 && found.size <= FILE_BYTES_MAX;
   const file = isPlain ? await open(path, 'r').catch(() => undefined) : undefined;
   if (file !== undefined) return await file.close();
-  const flaw = isPlain ? 'cannot be read' : 'is empty, too large or no plain file';
+  const flaw = isPlain ? 'cannot be read' : 'is empty, too large or not a regular file';
   const problem = found === undefined ? 'does not exist' : flaw;
   throw new N3xError('N3X_REFUSED', `the ${what} ${path} ${problem} on host ${host}: put it on every host`);
 }

@@ -122,7 +122,7 @@ async function readPieces(
     const { position, offset } = startOf(window);
     const volume = manifest.volumes[position];
     if (volume === undefined || name !== piecePath(window) || offset + data.length > volume.sizeMib * MIB)
-      throw damaged(what, 'its pieces are not those in its list');
+      throw damaged(what, 'its pieces do not match its list of pieces');
     if (!isPieceOf(list, window, data))
       throw damaged(what, `volume ${volume.name} has wrong data after byte ${offset}`);
     await sink.piece(position, offset, data);

@@ -32,7 +32,7 @@ export interface FileTree {
 /** restic has not taken from the parent snapshot exactly the files that it should have. */
 export class ParentLost extends N3xError {
   constructor(target: string) {
-    super('N3X_CORRUPT', `backup target ${target} loses data: run \`n3xctl backup verify --target ${target}\``);
+    super('N3X_CORRUPT', `backup target ${target} is losing data: run \`n3xctl backup verify --target ${target}\``);
   }
 }
 

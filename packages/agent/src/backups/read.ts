@@ -91,7 +91,7 @@ async function fillVolumes(
     const sizes = volumes.map(copyMib);
     const fits = saved.every(({ sizeMib }, at) => sizeMib <= (sizes[at] ?? 0));
     if (fits && saved.length === volumes.length) return;
-    throw new N3xError('N3X_INVALID', 'the data is of other volumes than the VM has');
+    throw new N3xError('N3X_INVALID', 'the saved volumes do not match those of the VM in number or size');
   };
   await withRestoreTargets(work, volumes, source, (images) => {
     const from = resumeAt(images);

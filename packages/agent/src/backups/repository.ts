@@ -42,7 +42,7 @@ async function damageWithoutLock(restic: Restic, args: readonly string[], onRead
   const damage = await damageIn(restic, [...args, '--no-lock'], onRead);
   if (damage === undefined || ((await restic.list('locks')).length === 0 && (await content()) === before))
     return damage;
-  const message = `host ${restic.host.name} cannot lock backup target ${restic.target.name}, and another program uses it, so this may be no damage: ${damage}. Verify it again later`;
+  const message = `host ${restic.host.name} cannot lock backup target ${restic.target.name}, and another program uses it, so the repository may not be damaged: ${damage}. Verify it again later`;
   throw new N3xError('N3X_DRIVER', message);
 }
 
@@ -96,7 +96,7 @@ async function forgetSnapshots(restic: Restic, ids: readonly string[]): Promise<
     const there = new Set(await restic.list('snapshots'));
     if (!some.some((id) => there.has(id))) continue;
     const left = ids.filter((id) => there.has(id));
-    throw notDeleted(restic, left, failure?.said ?? 'the target has refused');
+    throw notDeleted(restic, left, failure?.said ?? 'the target refused the deletion');
   }
 }
 

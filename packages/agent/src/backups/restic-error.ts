@@ -12,7 +12,7 @@ function messageOf({ name, settings }: Target, host: string, { problem, said }: 
   const { keyFile, repository } = settings;
   switch (problem) {
     case 'key':
-      return `the key in ${keyFile} on host ${host} does not open backup target ${name}: use the present password of its repository`;
+      return `the key in ${keyFile} on host ${host} does not open backup target ${name}: use the current password of its repository`;
     case 'missing':
       return `host ${host} finds no repository at ${repository} for backup target ${name}: check that its disk is mounted and its server has it`;
     case 'locked':

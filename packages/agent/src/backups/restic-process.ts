@@ -158,7 +158,7 @@ class ResticProcess {
     if (reason === undefined && !result.timedOut && (result.code === 0 || result.code === alsoFine)) return { result };
     const finding = findingOf(result, { secrets: access.secrets, cache, fatal: reason?.line });
     if (reason?.stalledMs === undefined) return { result, failure: { ...finding, gaveUpOn: reason?.retry } };
-    const said = `nothing has moved for ${limitText(reason.stalledMs)}`;
+    const said = `no data was transferred for ${limitText(reason.stalledMs)}`;
     const problem = this.#room === 'full' ? 'full' : 'silent';
     return { result, failure: { problem, said, lacksLock: false, mayBeFull: false } };
   }

@@ -125,7 +125,7 @@ export class Restic {
       await this.#removeLock(id);
       removed.add(id);
     }
-    return others.length > 0 ? holderText(others) : dead[0] && `the dead file locks/${dead[0]}`;
+    return others.length > 0 ? holderText(others) : dead[0] && `the stale file locks/${dead[0]}`;
   }
 
   async #readLock(id: string): Promise<Lock | undefined> {
@@ -143,7 +143,7 @@ export class Restic {
       await (await this.files()).remove([`locks/${id}`]);
     } catch (error) {
       if (!hasProblem(error, 'other') || !(error instanceof ResticError)) throw error;
-      const said = `its dead lock cannot be removed (${error.said}): delete the file locks/${id} in its repository`;
+      const said = `its stale lock cannot be removed (${error.said}): delete the file locks/${id} in its repository`;
       throw this.#error({ problem: 'other', said, lacksLock: true });
     }
     this.host.journal.log('info', 'backup.lockRemoved', { target: this.target.name, lock: id });

@@ -21,7 +21,7 @@ import type { Work } from './work.ts';
 async function saveOne(work: Work, restic: Restic, stage: string, image: Image): Promise<Uploaded> {
   const { name, id, createdAtMs, moment: { atMs = createdAtMs, consistency = 'stopped' } = {} } = image;
   const { cluster } = work.loop().state;
-  assert(cluster !== undefined, 'only a member has images');
+  assert(cluster !== undefined, 'this host belongs to no cluster, so it has no images');
   const pooled = await work.templates.whole(id);
   const volumes = [{ name: 'disk', sizeMib: storedMib(pooled.content.bytes), fsType: 'none' as const }];
   const spec = vmSpecSchema.parse({ source: { kind: 'inline', volumes } });

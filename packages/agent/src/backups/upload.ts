@@ -139,7 +139,7 @@ class Uploader {
       .split('\n')
       .flatMap((line) => summarySchema.safeParse(parseJson(line)).data ?? [])
       .at(-1);
-    if (summary === undefined) throw new N3xError('N3X_DRIVER', 'restic has not said which snapshot it has made');
+    if (summary === undefined) throw new N3xError('N3X_DRIVER', 'restic did not report the id of its snapshot');
     if (code !== INCOMPLETE && summary.files_unmodified === tree.knownFiles) return summary;
     await restic.run(['forget', summary.snapshot_id]);
     throw new ParentLost(restic.target.name);

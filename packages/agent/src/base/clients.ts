@@ -21,7 +21,7 @@ export class Clients {
 
   /** The pipe between a request and its job. Throws `N3X_CONFLICT` for a second request, or a late one. */
   attach(job: string): PassThrough {
-    if (this.#pipes.has(job)) throw new N3xError('N3X_CONFLICT', `${this.#what} ${job} has its client already`);
+    if (this.#pipes.has(job)) throw new N3xError('N3X_CONFLICT', `${this.#what} ${job} already has a connected client`);
     if (!this.#isActive(job)) throw new N3xError('N3X_CONFLICT', `${this.#what} ${job} has ended`);
     const pipe = new PassThrough();
     // Both sides learn of a broken pipe when they use it.
@@ -41,7 +41,7 @@ export class Clients {
       }
       await sleep(POLL_MS, undefined, { signal });
     }
-    throw new N3xError('N3X_TIMEOUT', 'no client has come for the file within a minute');
+    throw new N3xError('N3X_TIMEOUT', 'no client connected to transfer the file within a minute');
   }
 
   /** Forgets the pipes of ended jobs. A finished pipe may still have bytes for its reader. */

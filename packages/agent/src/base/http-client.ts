@@ -18,7 +18,7 @@ const CAUSES: Readonly<Record<string, string>> = {
   SELF_SIGNED_CERT_IN_CHAIN: UNTRUSTED,
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: UNTRUSTED,
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: UNTRUSTED,
-  ERR_PROXY_INVALID_CONFIG: 'the proxy in the environment of n3xd is no valid URL',
+  ERR_PROXY_INVALID_CONFIG: 'the proxy in the environment of n3xd is not a valid URL',
   ERR_PROXY_TUNNEL: 'the proxy does not connect to the server: allow that, or add the server to no_proxy',
 };
 

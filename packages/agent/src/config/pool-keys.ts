@@ -10,11 +10,14 @@ const thinPool = z
 const dataset = z
   .string()
   .max(160)
-  .regex(/^[A-Za-z][\w.:-]*(?:\/[\w:-][\w.:-]*)*$/, 'write the name of a file system of ZFS, for example "tank/vms"');
+  .regex(/^[A-Za-z][\w.:-]*(?:\/[\w:-][\w.:-]*)*$/, 'write the name of a ZFS file system, for example "tank/vms"');
 
 const cephName = z
   .string()
-  .regex(/^\w[\w.-]{0,63}$/, 'this is no name in Ceph: write letters, digits, ".", "_" or "-", for example "vms"');
+  .regex(
+    /^\w[\w.-]{0,63}$/,
+    'this is not a valid Ceph name: write letters, digits, ".", "_" or "-", for example "vms"',
+  );
 
 /** The table of one pool: the `common` keys, its `type`, and the keys of that type. */
 export function poolTable<Common extends z.ZodRawShape>(common: Common) {

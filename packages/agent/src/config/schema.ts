@@ -28,16 +28,19 @@ const path = z
   .refine((text) => !text.includes('\0'), 'a path cannot contain NUL')
   .refine((text) => !/^~(?:\/|$)/.test(text), 'n3xd does not know a home directory: write the whole path instead of ~');
 
-const userName = z.string().regex(/^[A-Za-z_][A-Za-z0-9_.-]{0,31}$/, 'this is no name of a user');
+const userName = z.string().regex(/^[A-Za-z_][A-Za-z0-9_.-]{0,31}$/, 'this is not a valid user name');
 
 /** Linux takes 15 characters (IFNAMSIZ), and neither `.` nor `..`. `ip` would read a leading `-` as an option. */
 const linkName = z
   .string()
   .regex(
     /^(?!-|\.\.?$)[A-Za-z0-9._-]{1,15}$/,
-    'this is no name of an interface: write 1 to 15 letters, digits, ".", "_" or "-", for example "eno1"',
+    'this is not a valid interface name: write 1 to 15 letters, digits, ".", "_" or "-", for example "eno1"',
   )
-  .refine((name) => !name.startsWith('n3-'), 'names that begin with "n3-" belong to n3xd: name a link of the host');
+  .refine(
+    (name) => !name.startsWith('n3-'),
+    'names that begin with "n3-" belong to n3xd: name an interface of the host',
+  );
 
 const addressOrLink = z.string().transform((text, context) => {
   const ip = parseHostAddress(text);
@@ -112,7 +115,7 @@ const collectorUrl = z
       return url.href.replace(/(\/v1\/traces)?\/?$/, '/v1/traces');
     const message =
       url === null
-        ? 'this is no http or https URL: write for example "http://127.0.0.1:4318"'
+        ? 'this is not an http or https URL: write for example "http://127.0.0.1:4318"'
         : 'the URL cannot have a user, a query or a fragment: write credentials into trace.headers_file';
     context.issues.push({ code: 'custom', message, input: '' });
     return z.NEVER;

@@ -16,7 +16,7 @@ export function followCommandFormat(
     if (format === undefined || format === known) return;
     known = format;
     data.raiseFormat(format).catch((error: unknown) => {
-      const message = `${describeError(error)}. Only writes are slower meanwhile: repair that, and restart n3xd`;
+      const message = `${describeError(error)}. The only effect is slower writes: fix the cause, and restart n3xd`;
       journal.log('warn', 'storage.formatKept', { message });
     });
   };

@@ -449,7 +449,7 @@ export class Member {
     if (restartLease === 'held') journal.log('info', 'restart.leaseHeld', { seconds: this.#restartSeconds() });
     else if (restartLease === 'yielding') {
       journal.log('warn', 'restart.voteKept', {
-        message: 'no other host took the vote: there is no quorum until it is back',
+        message: 'no other host took over as voter: there is no quorum until this host is back',
       });
     } else if (restartLease !== 'unneeded') {
       const why =

@@ -18,9 +18,9 @@ function left(work: string, problem = ''): HostProgress {
 async function ofNetworks({ shell, membership, networks }: Member, names: readonly string[]): Promise<HostProgress> {
   const { state } = shell;
   const all = names.flatMap((name) => state.table('network').get(name) ?? []);
-  if (all.some((network) => wantsHosts(state, network))) return left('it waits for the addresses of the hosts');
+  if (all.some((network) => wantsHosts(state, network))) return left('it is waiting for the addresses of the hosts');
   const problem = await networks.outcome(hostNetworks(state, membership.hostId), names);
-  return problem === '' ? DONE : left('it changes its links and rules', problem);
+  return problem === '' ? DONE : left('it is updating its interfaces and firewall rules', problem);
 }
 
 async function ofSecret({ shell, membership, secrets }: Member, name: string): Promise<HostProgress> {
@@ -29,12 +29,12 @@ async function ofSecret({ shell, membership, secrets }: Member, name: string): P
   const secret = state.table('secret').get(name);
   const host = state.host(membership.hostId);
   if (secret === undefined || host === undefined || !isForHost(secret, host.name)) {
-    return (await driver.hasFile(name)) ? left('it removes the file', driver.problem(name)) : DONE;
+    return (await driver.hasFile(name)) ? left('it is removing the file', driver.problem(name)) : DONE;
   }
   if (driver.isWritten(secret)) return DONE;
-  if (canOpen(host, secret)) return left('it writes the file', driver.problem(name, secret.valueIndex));
+  if (canOpen(host, secret)) return left('it is writing the file', driver.problem(name, secret.valueIndex));
   return left(
-    'it waits for the key',
+    'it is waiting for the key',
     isLocked(state, secret) ? 'the secret is locked: see `n3xctl secret unlock`' : '',
   );
 }
@@ -43,14 +43,14 @@ async function ofSnapshot({ shell, membership }: Member, driver: SnapshotDriver,
   if (shell.state.table('snapshot').get(id) !== undefined) return left('the snapshot is not deleted');
   const marks = ownMarks(shell.state, membership.hostId);
   const problem = await driver.remains(id, (mark) => marks !== undefined && isOwnMark(marks, mark));
-  return problem === undefined ? DONE : left('it deletes the images', problem);
+  return problem === undefined ? DONE : left('it is deleting the images', problem);
 }
 
 function ofJob({ shell, backups }: Member, name: string): HostProgress {
-  if (backups.isRunning(name)) return left('it still works on the job');
+  if (backups.isRunning(name)) return left('it is still working on the job');
   const made = shell.state.table('backup').get(name)?.creates;
   const vm = made && shell.state.vm(made.name);
-  return vm?.deleting === true && vm.uid === made?.uid ? left(`it deletes VM ${vm.name}`) : DONE;
+  return vm?.deleting === true && vm.uid === made?.uid ? left(`it is deleting VM ${vm.name}`) : DONE;
 }
 
 /** How far this host is. Call it after a read barrier. */

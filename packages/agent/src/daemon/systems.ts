@@ -10,7 +10,7 @@ export function hostSystems(driver: SystemDriver, name: string): HostSystems {
   const { inspection } = driver;
   const ask = async <T>(question: () => Promise<T>): Promise<T> => {
     if (!driver.canChange) {
-      throw new N3xError(ERROR_CODES.refused, `host ${name} runs no NixOS whose system n3xd can change`);
+      throw new N3xError(ERROR_CODES.refused, `host ${name} does not run NixOS, or n3xd cannot change its system`);
     }
     try {
       return await question();

@@ -37,7 +37,7 @@ async function serversOf(given: readonly string[] | undefined): Promise<Map<stri
   for (const word of words.length === 0 ? [''] : words) {
     const [, address, key] = /^(\/.+\/tcp\/\d+)\/p2p\/(\w+)$/.exec(word) ?? [];
     if (address === undefined || key === undefined) {
-      const what = word === '' ? 'the installer knows no boot server' : `"${word}" is no address with a key`;
+      const what = word === '' ? 'the installer knows no boot server' : `"${word}" is not an address with a key`;
       throw new N3xError(
         'N3X_CONFIG',
         `${what}: set n3x.installer.servers as "n3xctl host list --discovered -o wide" says`,

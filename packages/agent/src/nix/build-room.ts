@@ -31,7 +31,7 @@ export class BuildRoom {
   /** The VM, with the reason why its build waits if it does. */
   explained(vm: ObservedVm): ObservedVm {
     if (!this.#waiting.has(vm.name)) return vm;
-    const lack = `its host has less than ${formatSizeMib(BUILD_MIB)} of free memory for each`;
+    const lack = `its host has less than ${formatSizeMib(BUILD_MIB)} of free memory per build`;
     return { ...vm, buildWaits: `waits for another build to end: ${lack}` };
   }
 

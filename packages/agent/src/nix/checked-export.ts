@@ -63,7 +63,7 @@ export async function withCheckedExport(
   }
   const hash = createHash('sha256');
   for await (const chunk of archive()) hash.update(chunk);
-  if (`sha256-${hash.digest('base64')}` !== narHash) throw new WrongHash(`it has sent other content for ${path}`);
+  if (`sha256-${hash.digest('base64')}` !== narHash) throw new WrongHash(`it sent the wrong content for ${path}`);
   async function* checked(): AsyncGenerator<Buffer> {
     yield numbers(1);
     yield* archive();

@@ -78,7 +78,7 @@ function rankingTable(assessment: Assessment, here: number | undefined, nowMs: n
     `${report.last.index} of term ${report.last.term}`,
     String(report.commit),
     report.host.id === here ? 'this host' : `report, ${spanText(nowMs - report.madeAtMs)} old`,
-    place === 0 ? '<- knows most' : '',
+    place === 0 ? '<- most up to date' : '',
   ]);
   const missing = assessment.missing.map((host) => [host.name, '-', '-', 'no report: presumed lost', '']);
   return table([['HOST', 'LAST ENTRY', 'COMMITTED', 'FROM', ''], ...rows, ...missing]);
@@ -90,14 +90,14 @@ function whyText({ ranking, best }: Assessment): string {
   const a = best.last;
   const b = second.last;
   if (a.term !== b.term) {
-    return `${best.host.name} knows most: its last entry is from term ${a.term}, the last entry of ${second.host.name} from term ${b.term}.\n`;
+    return `${best.host.name} is the most up to date: its last entry is from term ${a.term}, the last entry of ${second.host.name} from term ${b.term}.\n`;
   }
   if (a.index !== b.index) {
-    return `${best.host.name} knows most: both logs end in term ${a.term}, its own at index ${a.index}, the log of ${second.host.name} at ${b.index}.\n`;
+    return `${best.host.name} is the most up to date: both logs end in term ${a.term}, its own at index ${a.index}, the log of ${second.host.name} at ${b.index}.\n`;
   }
   if (stateDiffers(second) && !stateDiffers(best))
     return `${second.host.name} has the same log as ${best.host.name}, but its state was found to differ.\n`;
-  return `${best.host.name} and ${second.host.name} know the same, so you can recover on either.\n`;
+  return `${best.host.name} and ${second.host.name} are equally up to date, so you can recover on either.\n`;
 }
 
 function keptText(assessment: Assessment): string {

@@ -7,7 +7,7 @@ const STEPS = `
 When the quorum is permanently lost (docs/guides/recovery.md):
   1. stop n3xd on every survivor; VMs keep running
   2. on each: n3xd recover inspect --output HOST.json, and copy the files to one place
-  3. n3xd recover plan *.json names the survivor that knows most
+  3. n3xd recover plan *.json names the most up-to-date survivor
   4. there: n3xd recover OTHER.json ...`;
 
 function placed(command: Command): Command {
@@ -42,7 +42,9 @@ export function addOfflineVerbs(program: Command, ended: (work: Promise<void>) =
     });
   recover
     .command('plan')
-    .description('compare reports: which host knows most, and what may be lost; changes nothing, runs anywhere')
+    .description(
+      'compare reports: which host is the most up to date, and what may be lost; changes nothing, runs anywhere',
+    )
     .argument('<report...>', 'reports of all survivors')
     .option('--json', 'print the comparison as JSON')
     .action((reports: string[], flags: { json?: true }) =>

@@ -154,7 +154,7 @@ export async function planRestore(
     ...filesNotes(target, before.get(target), adopted.settings),
     ...standInNotes(state, adopted, settings, secrets?.lost ?? []),
     ...(hasData ? ['data on the disks of this host stays: `n3xctl host orphans` lists what the state lacks'] : []),
-    ...(request.dryRun && others.length > 0 ? [`--state takes another state: ${statesText(others)}`] : []),
+    ...(request.dryRun && others.length > 0 ? [`--state chooses another state: ${statesText(others)}`] : []),
   ];
   const from = { id: saved.id, atMs: header.madeAtMs, vms: state.vmCount, secrets: secrets?.rescued.keys.size ?? 0 };
   const view = { clusterName: header.clusterName, target, state: from, notes };

@@ -42,7 +42,10 @@ t.test('the most advanced survivor continues with its whole log', async (t) => {
     { dataDir: a, reports: [await reportOf(b, join(path, 'b.json'))], ...AGREED },
     console,
   );
-  t.match(console.printed(), /n1 knows most: its last entry is from term 2, the last entry of n2 from term 1\./);
+  t.match(
+    console.printed(),
+    /n1 is the most up to date: its last entry is from term 2, the last entry of n2 from term 1\./,
+  );
   t.match(
     console.printed(),
     /KEPT {3}Everything up to index \d+, which is known to be committed\.\n.*next 3 entries in the log of n1/,
@@ -98,7 +101,7 @@ t.test('each refusal is one line and changes nothing', async (t) => {
     recover({ dataDir, reports, ...agreed }, testConsole());
   const file = await reportOf(b, join(path, 'b.json'));
   t.equal((await stat(file)).mode & 0o777, 0o600);
-  await refused(go(a, [file]), 'N3X_REFUSED', /host n2 knows more than this one/);
+  await refused(go(a, [file]), 'N3X_REFUSED', /host n2 is more up to date than this one/);
   await refused(go(a, [], {}), 'N3X_INVALID', /add --yes --cluster-id 01234567$/);
   await refused(go(a, [], { yes: true }), 'N3X_INVALID', /--cluster-id/);
   await refused(go(a, [], { yes: true, clusterId: '0123' }), 'N3X_INVALID', /this is cluster .* not 0123/);

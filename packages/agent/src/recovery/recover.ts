@@ -60,8 +60,8 @@ export async function recover(options: RecoverOptions, console: Console): Promis
 function refuseIfNotBest({ best }: Assessment, { membership, report }: StoppedMember): void {
   if (best.host.id === membership.hostId) return;
   const why = moreAdvanced(best.last, report.last)
-    ? 'knows more than this one'
-    : 'knows as much, and its state is sound';
+    ? 'is more up to date than this one'
+    : 'is equally up to date, and its state is intact';
   throw new N3xError(
     ERROR_CODES.refused,
     `nothing was changed: host ${best.host.name} ${why}. Recover there instead: run "n3xd recover inspect --output ${report.host.name}.json" here, then "n3xd recover ${report.host.name}.json" on ${best.host.name}`,

@@ -35,7 +35,7 @@ export function successorNotes(state: ClusterState, { stored, states = [] }: Lis
   return noteOn(
     last.map(({ id, vm }) => `${shortId(id)} of ${vm}`),
     (list) =>
-      `the cluster went on under another id after this state, and its backups from then are not restored: ${list}. \`n3xctl backup restore ID\` takes one, with --in-place if its VM exists`,
+      `the cluster got a new id after this state was saved, and its later backups are not restored: ${list}. \`n3xctl backup restore ID\` takes one, with --in-place if its VM exists`,
   );
 }
 

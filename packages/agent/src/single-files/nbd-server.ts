@@ -37,7 +37,7 @@ async function* answers(input: AsyncIterator<Buffer>, disk: Served): AsyncGenera
   const take = async (bytes: number): Promise<Buffer> => {
     while (rest.length < bytes) {
       const next = await input.next();
-      if (next.done === true) throw new Error('the client has left');
+      if (next.done === true) throw new Error('the client has disconnected');
       rest = Buffer.concat([rest, next.value]);
     }
     const taken = rest.subarray(0, bytes);

@@ -70,7 +70,7 @@ export class Reader {
         return await work(files);
       }, signal);
     } catch (error) {
-      if (signal.aborted) throw new N3xError('N3X_TIMEOUT', 'the client has left');
+      if (signal.aborted) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected');
       throw error instanceof N3xError || !this.signal.aborted ? error : this.signal.reason;
     } finally {
       if (--this.#requests === 0) this.moved();
@@ -81,7 +81,7 @@ export class Reader {
   moved(): void {
     clearTimeout(this.#timer);
     if (this.signal.aborted) return;
-    const end = () => this.close(`nothing has moved for ${STALL_MS / 60_000} minutes`);
+    const end = () => this.close(`no data was transferred for ${STALL_MS / 60_000} minutes`);
     this.#timer = setTimeout(end, this.isIdle ? IDLE_MS : STALL_MS).unref();
   }
 

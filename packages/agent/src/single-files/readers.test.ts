@@ -28,5 +28,5 @@ t.test('requests share a reader, two readers are the limit, and a stop ends them
   await setImmediate();
   await readers.stop();
   t.same(opened, ['a', 'b']);
-  for (const end of await ends) t.match(end, /its n3xd stops$/);
+  for (const end of await ends) t.match(end, /its n3xd is stopping$/);
 });

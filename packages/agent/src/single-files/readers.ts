@@ -52,7 +52,7 @@ export class FileReaders {
   /** Ends all readers. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    for (const reader of this.#readers.values()) reader.close('its n3xd stops');
+    for (const reader of this.#readers.values()) reader.close('its n3xd is stopping');
     await Promise.all(this.#removals);
   }
 
@@ -96,12 +96,15 @@ export class FileReaders {
 
   #newReader(source: Source): Reader {
     const { name } = this.#host;
-    if (this.#isStopped) throw new N3xError('N3X_OVERLOADED', `the n3xd of host ${name} stops: try again`);
+    if (this.#isStopped) throw new N3xError('N3X_OVERLOADED', `the n3xd of host ${name} is stopping: try again`);
     if (this.#readers.size >= READERS_MAX) {
       const idle = [...this.#readers.values()].find(({ isIdle }) => isIdle);
       if (idle === undefined)
-        throw new N3xError('N3X_OVERLOADED', `host ${name} reads ${READERS_MAX} other backups or snapshots: try again`);
-      idle.close('another one needs its place');
+        throw new N3xError(
+          'N3X_OVERLOADED',
+          `host ${name} is already reading ${READERS_MAX} other backups or snapshots: try again`,
+        );
+      idle.close('it was closed to make room for another reader');
     }
     const reader = new Reader(this.#host, source);
     reader.signal.addEventListener('abort', () => this.#readers.delete(source.key));

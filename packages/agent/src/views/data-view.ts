@@ -15,7 +15,7 @@ const TITLES = { image: 'Image', share: 'Share', other: 'Device' } as const;
 function volumeText(state: ClusterState, vm: Vm, { name, uid, sizeMib, pool }: VmVolume): string {
   const replica = newestReplica(state, vm)?.hosts.map((host) => host.name);
   const copies = replica === undefined ? 'has no replica' : `has a replica on ${replica.join(', ')}`;
-  return `volume ${name} (${uid}, ${formatSizeMib(sizeMib)}, pool ${pool}); goes into moves, snapshots and backups, and ${copies}`;
+  return `volume ${name} (${uid}, ${formatSizeMib(sizeMib)}, pool ${pool}); is included in moves, snapshots and backups, and ${copies}`;
 }
 
 function protectionText(state: ClusterState, vm: Vm, place: DataPlace): string {

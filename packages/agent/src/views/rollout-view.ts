@@ -17,7 +17,7 @@ function obstacle(state: ClusterState, rollout: Rollout, one: RolloutHost): stri
   // An updated host still has to stay well.
   if (isThrough(one) && one.step !== 'updated') return '';
   const host = state.host(one.hostId);
-  if (host === undefined) return `${one.host} is no member any more`;
+  if (host === undefined) return `${one.host} is no longer a member of the cluster`;
   if (!host.reachable) return `${one.host} is unreachable`;
   if (one.step === 'draining') return whyNotSwitch(state, rollout, one, host, []) ?? '';
   if (one.step !== 'ready' && one.step !== 'building') return '';

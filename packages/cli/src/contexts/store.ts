@@ -34,7 +34,7 @@ export async function changeContexts(
   change: (file: ContextFile) => ContextFile,
 ): Promise<ContextFile> {
   const named = contextsPath(env);
-  if (named === undefined) throw new UsageError('there is no place for contexts: set HOME or XDG_CONFIG_HOME');
+  if (named === undefined) throw new UsageError('there is no directory for contexts: set HOME or XDG_CONFIG_HOME');
   const refuse = (why: string) => new N3xError(ERROR_CODES.storage, `cannot write ${named}: ${why}`);
   try {
     mkdirSync(dirname(named), { recursive: true, mode: 0o700 });

@@ -64,8 +64,8 @@ function leasesText(settings: ClusterStatus['cluster']['settings']): string {
 /** How long n3xd of a host may take to restart without harm to its VMs. */
 function restartsText(settings: ClusterStatus['cluster']['settings']): string {
   const seconds = restartLeaseSeconds(settings);
-  if (seconds === 0) return 'VMs with a lease are frozen if n3xd is away for a few seconds';
-  return `n3xd may be away for ${formatSpan(seconds * 1000)} while VMs keep running`;
+  if (seconds === 0) return 'VMs with a lease are frozen if n3xd is down for a few seconds';
+  return `n3xd may be down for ${formatSpan(seconds * 1000)} while VMs keep running`;
 }
 
 function replicaWaitText({ replicaWaitSeconds: seconds }: ClusterStatus['cluster']['settings']): string | undefined {
@@ -79,7 +79,7 @@ function outagesText({ cluster: { settings }, hosts }: ClusterStatus): string | 
   if (!isFleet && settings.outageWaitSeconds === undefined) return undefined;
   const seconds = outageWaitSeconds(settings);
   const wait = seconds === 0 ? 'do not wait' : `wait for ${formatSpan(seconds * 1000)}`;
-  return `failovers ${wait} if three in four agents are lost${isFleet ? '' : `, from ${DIRECT_HOSTS + 1} agents on`}`;
+  return `failovers ${wait} if three in four agents are lost${isFleet ? '' : `, with ${DIRECT_HOSTS + 1} or more agents`}`;
 }
 
 /** How the host that answers makes sure that a read is not behind. */

@@ -97,7 +97,7 @@ const PLAN: readonly Column<PlannedMove>[] = [
 
 /** A plan as a table. */
 export function planText(plan: RebalancePlanView): string {
-  const weighed = `${plan.considered} VM${plan.considered === 1 ? '' : 's'} weighed`;
-  if (plan.moves.length === 0) return `nothing to be gained: no VM would run better elsewhere (${weighed})\n`;
+  const weighed = `${plan.considered} VM${plan.considered === 1 ? '' : 's'} considered`;
+  if (plan.moves.length === 0) return `nothing to move: no VM would run better elsewhere (${weighed})\n`;
   return renderTable(PLAN, plan.moves, false);
 }

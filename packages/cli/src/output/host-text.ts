@@ -89,7 +89,7 @@ function diskText({ pools }: HostView): string {
 const LONGER_LEASE = {
   shutdown: 'its guests shut down',
   switch: 'it activates another system',
-  quorum: 'hosts go down that the quorum needs',
+  quorum: 'hosts that the quorum needs are going down',
 } as const;
 
 /** Until when its VMs wait for its n3xd. */
@@ -190,7 +190,9 @@ export function hostDetails(host: HostView & { readonly follow?: Followed }, pai
     ['Cost', settings.cost === undefined ? undefined : String(settings.cost)],
     [
       'Cordoned',
-      host.cordonedSinceMs === undefined ? undefined : `takes no VMs for ${formatAge(host.cordonedSinceMs, nowMs)}`,
+      host.cordonedSinceMs === undefined
+        ? undefined
+        : `for ${formatAge(host.cordonedSinceMs, nowMs)}, so it gets no new VMs`,
     ],
     ...drainFields(host, nowMs),
     ['Labels', labelsText(host)],
@@ -213,7 +215,7 @@ export function hostDetails(host: HostView & { readonly follow?: Followed }, pai
     [
       'Cluster state',
       host.divergence &&
-        `differs since index ${host.divergence.index}${host.divergence.resync ? ', and a fresh one was asked for' : ''}`,
+        `differs since index ${host.divergence.index}${host.divergence.resync ? ', and a resync was requested' : ''}`,
     ],
     ['Keys', host.rekeyIndex === undefined ? undefined : 'the host was asked to replace them'],
     ['Modified', `index ${host.modifiedIndex}`],

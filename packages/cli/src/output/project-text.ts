@@ -67,7 +67,7 @@ function quotaField(project: ProjectView, resource: QuotaResource): string {
   const most = maximum === undefined ? '' : ` of ${amount(resource, maximum)} at most`;
   const standing = amount(resource, project.standing[resource]);
   const least =
-    guaranteed === undefined ? '' : `; ${amount(resource, guaranteed)} guaranteed, of which ${standing} run`;
+    guaranteed === undefined ? '' : ` (${amount(resource, guaranteed)} guaranteed, ${standing} placed on hosts)`;
   return `${amount(resource, project.used[resource])}${most}${least}`;
 }
 

@@ -72,7 +72,7 @@ function progressText({ copying, comparedPercent }: Parameters<typeof heldText>[
   const left = (percent: number, wholeMs: number) => `about ${formatSpan((wholeMs * (100 - percent)) / 100)} left`;
   if (copying !== undefined) {
     const { percent, sinceMs } = copying;
-    return `; the next is at ${percent} %, ${left(percent, ((nowMs - sinceMs) * 100) / percent)}`;
+    return `; the next replica is at ${percent} %, ${left(percent, ((nowMs - sinceMs) * 100) / percent)}`;
   }
   return comparedPercent ? `; ${comparedPercent} % compared, ${left(comparedPercent, WEEK_MS)}` : '';
 }

@@ -26,8 +26,8 @@ export function generationTable(answer: GenerationsView, paint: Paint, wide: boo
     { head: 'PATH', wide: true, cell: ({ path }) => path },
   ];
   const strays = [
-    items.some((one) => one.running) ? '' : `${host} runs ${running.path}, which is no generation\n`,
-    items.some((one) => one.booted) ? '' : `${host} has booted ${booted.path}, which is no generation\n`,
+    items.some((one) => one.running) ? '' : `${host} runs ${running.path}, which is not a generation\n`,
+    items.some((one) => one.booted) ? '' : `${host} has booted ${booted.path}, which is not a generation\n`,
   ];
   return renderTable(columns, items, wide) + strays.join('');
 }

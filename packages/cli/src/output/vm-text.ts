@@ -270,7 +270,7 @@ function failoverText(vm: VmView): string {
   const waits = volumesWaitText(vm);
   if (waits !== undefined) return waits;
   const grace = spec.hostLossGraceSeconds ?? 0;
-  return grace === 0 ? 'restart elsewhere' : `restart elsewhere, ${formatSpan(grace * 1000)} after its lease`;
+  return grace === 0 ? 'restart elsewhere' : `restart elsewhere, ${formatSpan(grace * 1000)} after its lease ends`;
 }
 
 /** The build that it should run, if it has had another one. */
@@ -340,7 +340,7 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number, wide: boolea
     ['Warning', status.foreignRunner && `it ${foreignRunnerText(vm.name)}`],
     ['Set', vm.memberOf === undefined ? undefined : `${vm.memberOf.set}, revision ${vm.memberOf.template}`],
     ['Build', detail(buildText(vm), vm.revision?.state !== 'ready' || vm.revision.restores !== undefined)],
-    ['Restarts', detail(`${vm.restarts} asked, ${status.observedRestarts} done`)],
+    ['Restarts', detail(`${vm.restarts} requested, ${status.observedRestarts} done`)],
     ['Generation', detail(`${vm.generation}, observed ${status.observedGeneration}`)],
     ['Modified', detail(`index ${vm.modifiedIndex}`)],
     ['Collection', vm.collection?.name],

@@ -72,7 +72,7 @@ function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): C
 
 /** How far the move of a volume is: `512M of 10G are copied`. */
 export function copiedText({ move: toHost, poolMove, sizeMib }: VolumeView): string {
-  if (poolMove?.step === 'switch') return 'all is copied, and it switches to the copy';
+  if (poolMove?.step === 'switch') return 'fully copied, and switching to the copy';
   const move = poolMove === undefined ? toHost : { ...poolMove, problem: null };
   if (move === null) return 'does not move';
   const copied = `${formatMemory(Math.floor(move.copiedBytes / 1_048_576))} of ${formatMemory(sizeMib)} are copied`;
@@ -86,7 +86,7 @@ export function volumeTable(volumes: readonly VolumeView[], paint: Paint, nowMs:
 
 /** Where what it was copied from still is. */
 function oldCopyText({ copiedFrom, vm }: VolumeView): string {
-  return vm === null ? `on ${copiedFrom}` : `on ${copiedFrom}, until its VM runs with this one`;
+  return vm === null ? `on ${copiedFrom}` : `on ${copiedFrom}, until its VM has run with the new copy`;
 }
 
 /** The line about a volume that does not have its first data yet. */

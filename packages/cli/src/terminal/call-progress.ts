@@ -40,6 +40,6 @@ export function showCallProgress(stream: OutputStream, quiet: boolean): CallObse
 
 function textOf(code: ErrorCode): string {
   if (code === ERROR_CODES.noQuorum) return 'no quorum: waiting for a leader that a majority of the servers follows';
-  if (code === ERROR_CODES.overloaded) return 'n3xd has too much to do: trying again';
+  if (code === ERROR_CODES.overloaded) return 'n3xd is overloaded: trying again';
   return 'no answer in time: asking again';
 }

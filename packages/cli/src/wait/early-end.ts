@@ -17,7 +17,7 @@ export interface WaitStatus {
 
 function hint({ show, needsRepeat }: WaitStatus): string {
   if (needsRepeat) return `run the command again to go on, or see: ${show}`;
-  return `the cluster continues with it, see: ${show}`;
+  return `the work continues in the cluster, see: ${show}`;
 }
 
 /** The error for a wait whose time is up. */

@@ -69,7 +69,7 @@ export async function waitForHosts(
   if (open.size === 0) return;
   const { what, details } = waitStatus();
   throw new CommandFailure(ERROR_CODES.driver, `the change is accepted, but not confirmed for ${what}`, {
-    hint: 'each host follows by itself as soon as it can',
+    hint: 'each host applies it as soon as it can',
     details,
   });
 }

@@ -19,7 +19,7 @@ export async function waitForVolumeMove(context: Context, volume: VolumeView, de
     if (pool === undefined ? last.move?.to === to : last.poolMove?.to === pool) return undefined;
     if (pool === undefined ? last.host === to : last.pool === pool) return last;
     const where = pool === undefined ? `on ${last.host ?? 'no host'}` : `in the pool ${last.pool}`;
-    const why = last.moveFailure ?? 'its move was taken back';
+    const why = last.moveFailure ?? 'its move was cancelled';
     throw new CommandFailure(ERROR_CODES.refused, `volume ${uid} stays ${where}: ${printable(why)}`, {
       details: { uid },
     });

@@ -36,7 +36,7 @@ function scheduleFields(targets: readonly string[], entered: Values, settings?: 
       label: 'Keep',
       required: true,
       initial: settings ? keepText(settings.keep) : '7d,4w,12m',
-      hint: '7d,4w,12m is one each of 7 days, 4 weeks and 12 months.',
+      hint: '7d,4w,12m keeps 7 daily, 4 weekly and 12 monthly backups.',
     },
     {
       name: 'select',

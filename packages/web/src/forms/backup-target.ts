@@ -10,7 +10,7 @@ const LOOK_MS = 500;
 
 const FILES = [
   ['credentialsFile', 'Credentials file', 'Lines of NAME=VALUE for S3 or REST.'],
-  ['caFile', 'CA file', "The authority of the server's certificate."],
+  ['caFile', 'CA file', 'The CA certificate of the server.'],
   ['sshKeyFile', 'ssh key file', "For SFTP. Default: root's."],
   ['knownHostsFile', 'Known hosts file', "For SFTP. Default: root's."],
 ] as const;

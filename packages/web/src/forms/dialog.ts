@@ -36,7 +36,7 @@ async function dryRun(steps: readonly Step[], signal: AbortSignal): Promise<Prev
   const effects = found.flatMap((one) => one.effects ?? []);
   const warnings = found.flatMap((one) => one.warnings ?? []);
   return warnings.length > 0
-    ? ['warn', 'Possible, but take note', ...warnings, ...effects]
+    ? ['warn', 'Possible, with warnings', ...warnings, ...effects]
     : ['good', 'The cluster would accept this', ...effects];
 }
 

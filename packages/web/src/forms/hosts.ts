@@ -77,7 +77,9 @@ export const startRollout = (flake: string | undefined): Form => ({
         ({ rollout }) => ({
           effects: [
             `Hosts: ${some(rollout.hosts.map(({ host }) => host))}`,
-            plan ? 'Nothing switches until you start the plan on its page.' : 'They begin without another question.',
+            plan
+              ? 'Nothing switches until you start the plan on its page.'
+              : 'The hosts begin without further confirmation.',
           ],
         }),
       ),

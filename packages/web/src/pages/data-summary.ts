@@ -74,7 +74,7 @@ export function backupSummary(all: readonly VmBrief[]): View {
           Overdue: having('late'),
           'Never backed up': names(withData.filter(({ backup }) => backup?.atMs === null)),
           'Newest backup': dated(saved.at(-1)),
-          'Longest without': saved.length > 1 && dated(saved[0]),
+          'Oldest last backup': saved.length > 1 && dated(saved[0]),
         }),
   );
 }

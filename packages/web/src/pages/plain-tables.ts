@@ -23,7 +23,7 @@ export function SetsPage(): View {
       label: 'Sets',
       id: (set) => set.name,
       text: (set) => set.state,
-      empty: empty('No sets yet', 'A set keeps a number of equal VMs running.', ctl('vm create web --count 3')),
+      empty: empty('No sets yet', 'A set keeps a number of identical VMs running.', ctl('vm create web --count 3')),
       columns: [
         { head: 'Name', cell: ({ name }) => link(`/vms?q=set=${name}`, name) },
         { head: 'State', cell: ({ state }) => badge(SET_STATES[state], state) },

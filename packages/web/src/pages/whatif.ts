@@ -37,7 +37,7 @@ function answer(forecast: HostForecast): View {
   const unready = buildsWarning(vms);
   return [
     notice(VERDICTS[verdict], sentence(summary)),
-    unready && notice('warn', 'A failover would build', unready),
+    unready && notice('warn', 'A failover would need a build', unready),
     card(
       'VMs',
       counts.total > vms.length && dim(`the first ${figure(vms.length)} of ${figure(counts.total)}`),

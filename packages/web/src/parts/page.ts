@@ -43,7 +43,7 @@ const TITLES: Partial<Record<ErrorBody['code'], string>> = {
   N3X_NO_QUORUM: 'The cluster has no quorum',
   N3X_NOT_INITIALISED: 'This host has no cluster yet',
   N3X_UNAUTHENTICATED: 'You are not logged in',
-  N3X_COMPACTED: 'This moment is too long ago',
+  N3X_COMPACTED: 'The history does not reach back this far',
 };
 
 /** A message, with its commands set as code. */

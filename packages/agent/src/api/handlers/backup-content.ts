@@ -40,7 +40,7 @@ const ATTACHMENT = new Map([
 function requireExport({ caller }: FileCall, vm: string): void {
   const subject = { name: vm, project: projectOf(vm) };
   caller.require({ ...subject, action: 'backup.download' });
-  caller.require({ ...subject, action: 'vm.export', because: 'Its files are its data' });
+  caller.require({ ...subject, action: 'vm.export', because: 'The files contain the data of the VM' });
 }
 
 async function ofBackup(call: FileCall): Promise<Found> {
@@ -58,7 +58,8 @@ async function ofBackup(call: FileCall): Promise<Found> {
 
 async function ofSnapshot(call: FileCall, ref: string): Promise<Found> {
   const { backend, caller, query } = call;
-  if (query.target !== undefined) throw new N3xError('N3X_INVALID', 'a snapshot is in no target: leave out --target');
+  if (query.target !== undefined)
+    throw new N3xError('N3X_INVALID', 'snapshots are not stored in a backup target: leave out --target');
   const vm = query.backup.replace(/^default\./, '');
   requireExport(call, vm);
   const state = await call.stateFor('linearizable');

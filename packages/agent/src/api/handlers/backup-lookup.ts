@@ -129,7 +129,7 @@ export async function findBackup(call: AnyCall, action: string, { backup, projec
   const { found, problems, unread } = await visibleBackups(call, target);
   const byId = backup.length < 8 ? [] : found.filter(({ id }) => id.startsWith(backup));
   if (byId.length > 1)
-    throw new N3xError('N3X_INVALID', `${backup} names several backups: give more digits, or --target`);
+    throw new N3xError('N3X_INVALID', `${backup} matches several backups: give more digits, or --target`);
   const named = action === 'backup.delete' ? [] : found.filter((one) => one.vm === vm);
   // Clusters that share a repository may each have a VM with this name.
   const own = named.filter((one) => isOwn(call.stateNow(), one));
@@ -148,7 +148,7 @@ export async function findBackup(call: AnyCall, action: string, { backup, projec
   }
   const chosen = byId[0] ?? meant ?? named[0];
   if (chosen === undefined) {
-    const byName = action === 'backup.delete' ? '' : ', and none of a VM with that name';
+    const byName = action === 'backup.delete' ? '' : ', and no VM with that name has a backup';
     const message = `there is no backup ${backup}${byName}: \`n3xctl backup list -A\` shows all`;
     throw new N3xError('N3X_NOT_FOUND', message);
   }

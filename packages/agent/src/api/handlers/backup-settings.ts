@@ -45,7 +45,7 @@ async function addBackupTarget(call: Call<'addBackupTarget'>): Promise<RouteResu
   // The log decides about a name that exists, and no repository is created for it.
   const known = (await call.stateFor('linearizable')).table('backuptarget').get(target.name);
   if (!secrets && known?.recipient !== undefined) {
-    const message = `backup target ${target.name} exists, and opens the secrets: change that with \`n3xctl backup target set\``;
+    const message = `backup target ${target.name} already exists, and its key can decrypt the secrets: change that with \`n3xctl backup target set\``;
     throw new N3xError('N3X_CONFLICT', message);
   }
   const ofPlace = known === undefined ? await checkRepositoryPlace(target, call.backend.local().name) : [];

@@ -75,7 +75,7 @@ export async function giveVolumesBack(call: Call<'releaseVm'>, vm: Vm): Promise<
   await call.stateAt(index);
   while (isUnsettled(knownVm(call.stateNow(), name))) {
     if (call.signal.aborted || performance.now() > deadline) {
-      const message = `the data of VM ${name} is still on its way back to its directory: repeat \`n3xctl vm release ${name}\``;
+      const message = `the data of VM ${name} is still being moved back to its directory: repeat \`n3xctl vm release ${name}\``;
       throw new N3xError('N3X_CONFLICT', message, { details: { name, isTransferring: true } });
     }
     await sleep(POLL_MS);

@@ -173,7 +173,7 @@ t.test('a card takes a ROM, and no other file of its host', async (t) => {
   };
   for (const [rom, message] of [
     [directory, 'has no file'],
-    [file('text', '6162', 0o644), 'is no option ROM'],
+    [file('text', '6162', 0o644), 'is not an option ROM'],
     [file('closed', '55aa', 0o600), 'give it the mode 0644'],
   ])
     t.match(await map('gpu', { pci: '01:00', rom }), { error: { message } });

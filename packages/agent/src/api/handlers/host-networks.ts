@@ -40,7 +40,7 @@ function judged(
       return `${has} of the name server, so VMs do not reach that machine: ${sameNetworkAdvice(name, `--exclude ${address}`)}`;
     if (address === spec.ipv4?.gateway)
       return `${has} of the gateway: if that is your router, ${sameNetworkAdvice(name, `--gateway ${address}`)}`;
-    return `${has} of this host: run ${exclude(address)}, and the host takes another`;
+    return `${has} of this host: run ${exclude(address)}, so that the host takes another address`;
   });
   if (silentRouter !== undefined) {
     problems.push(

@@ -24,7 +24,7 @@ function comparisonOf({ query, params }: Call<'compareSystems'>, flake: string |
   if (flake !== undefined) return { flake };
   throw new N3xError(
     'N3X_INVALID',
-    `no rollout with a flake had host ${params.name}: name the flake to compare with (--flake)`,
+    `no rollout with a flake has included host ${params.name}: name the flake to compare with (--flake)`,
   );
 }
 

@@ -84,7 +84,10 @@ export const UPLOAD: HostUpgrade = {
     const host = source.type === 'upload' && content === undefined ? state.host(copies[0]?.hostId) : undefined;
     const isHere = host?.id === backend.local().hostId;
     if (host === undefined || (isForwarded && !isHere)) {
-      throw new N3xError('N3X_CONFLICT', `image ${name} ${failure ? `has failed: ${failure}` : 'waits for no file'}`);
+      throw new N3xError(
+        'N3X_CONFLICT',
+        `image ${name} ${failure ? `has failed: ${failure}` : 'is not waiting for an upload'}`,
+      );
     }
     return {
       place: isHere ? { type: 'here', hostId: host.id } : { type: 'there', hostId: host.id, hostName: host.name },

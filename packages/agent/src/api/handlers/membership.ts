@@ -60,7 +60,10 @@ async function refuseAddress(call: Call<'setCluster'>, address: string): Promise
   const state = await call.stateFor('linearizable');
   if (address === state.cluster?.settings.address) return;
   const host = [...state.hosts()].find(({ addresses }) => addresses.some((one) => one.split('/')[2] === address));
-  const why = host === undefined ? await call.backend.networks.addressProblem(address) : `host ${host.name} has it`;
+  const why =
+    host === undefined
+      ? await call.backend.networks.addressProblem(address)
+      : `host ${host.name} already uses that address`;
   if (why === undefined) return;
   throw new N3xError(
     'N3X_REFUSED',

@@ -115,7 +115,7 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
   if (vm.assignment === null) {
     const message = dataHostIds(vm).some((id) => before.host(id) !== undefined)
       ? `VM ${name} has only its data on a host, and moving that needs a newer n3xd on every host: finish the upgrade, or start the VM first`
-      : `VM ${name} has no host to leave: \`n3xctl vm explain ${name}\` says where it would go`;
+      : `VM ${name} is not on any host: \`n3xctl vm explain ${name}\` says where it would go`;
     throw new N3xError('N3X_REFUSED', message, { details: { name } });
   }
   const { host, together, ...wishes } = call.body;

@@ -67,7 +67,7 @@ function findMachine(machines: readonly Discovered[], text: string): Discovered 
     ({ code, peerId, address }) => `${second?.code === only?.code && only ? peerId : code} at ${address}`,
   );
   const message = only
-    ? `several keys claim ${text}: name the one on the machine's screen, or wait a minute if it has restarted. They are ${firstFew(names, 8)}`
+    ? `several machines identify as ${text}: name the one on the machine's screen, or wait a minute if it has restarted. They are ${firstFew(names, 8)}`
     : `no machine is discovered as ${text}: ${names.length > 0 ? `the list has ${firstFew(names, 8)}` : 'switch it on after `n3xctl host discover`, and wait for its code'}`;
   throw new N3xError('N3X_NOT_FOUND', message);
 }

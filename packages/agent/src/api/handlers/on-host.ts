@@ -54,7 +54,7 @@ export async function answerOf<T>(
 /** Throws when another host has passed the request on already. */
 export function mayPass({ request }: Pick<AnyCall, 'request'>, name: string): void {
   if (request.raw.headers[FORWARDED_HEADER] === undefined) return;
-  throw new N3xError('N3X_CONFLICT', `host ${name} must answer this request now: try again`);
+  throw new N3xError('N3X_CONFLICT', `this request must now go to host ${name}: try again`);
 }
 
 /** Whether a host has refused to propose a command because it is a confined agent. */

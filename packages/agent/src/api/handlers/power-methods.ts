@@ -7,7 +7,7 @@ import type { Call } from '../calls/call.ts';
 async function setPowerMethod(call: Call<'setPowerMethod'>): Promise<RouteResult<'setPowerMethod'>> {
   const { method } = call.body;
   if (method.type === 'ipmi') {
-    const because = 'A BMC can test guesses of its password';
+    const because = 'A BMC could be used to guess the password in the secret';
     call.caller.require({ action: 'secret.reveal', name: method.secret, project: projectOf(method.secret), because });
   }
   return await call.change({ type: 'hostPowerMethod', name: call.params.name, method });

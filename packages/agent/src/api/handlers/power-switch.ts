@@ -137,7 +137,7 @@ async function perform(call: PowerCall, request: PowerRequest): Promise<Answer> 
     return { ...about, changed: true };
   }
   if (switching.has(host.uid))
-    throw new N3xError('N3X_CONFLICT', `the BMC of host ${host.name} is busy with another order: try again`);
+    throw new N3xError('N3X_CONFLICT', `the BMC of host ${host.name} is busy with another command: try again`);
   switching.add(host.uid);
   return { ...about, changed: await orderBmc(call, target, method, request).finally(() => switching.delete(host.uid)) };
 }

@@ -36,7 +36,7 @@ export async function serverKeyring(call: AnyCall): Promise<Keyring> {
   const all = servers(call.stateNow());
   if (all.some(({ id }) => id === hostId)) return await call.backend.keyring();
   const example = all.find(({ reachable }) => reachable) ?? all[0];
-  const message = `only servers handle the values of secrets, and host ${name} is none: run this on ${example?.name ?? 'a server'}`;
+  const message = `only servers handle the values of secrets, and host ${name} is not a server: run this on ${example?.name ?? 'a server'}`;
   throw new N3xError('N3X_FORBIDDEN', message);
 }
 
@@ -132,7 +132,7 @@ async function setSecret(call: Call<'setSecret'>): Promise<RouteResult<'setSecre
   const now = (await call.stateAt(index)).table('secret').get(name);
   const isEarlier = index <= seenIndex || (now?.valueIndex === index && now.sealed.data !== sealed.data);
   if (isEarlier && (await hasValue(keyring, now, value)) === false) {
-    const message = `this request id has set version ${version} of secret ${name} before, and the secret does not have this value now: nothing was done. Use a new id for each change`;
+    const message = `this request id was already used for version ${version} of secret ${name}, and the secret now has a different value: nothing was done. Use a new id for each change`;
     throw new N3xError('N3X_CONFLICT', message, { details: { name } });
   }
   const ofTargets = known === undefined || isSame === true ? [] : changedKeyNotes(state, known);

@@ -110,7 +110,7 @@ async function take(call: CreateCall, command: Command): Promise<RouteResult<'sn
   const id = String(values?.['id']);
   const snapshot = state.table('snapshot').get(id);
   if (snapshot === undefined)
-    throw new N3xError('N3X_NOT_FOUND', `snapshot ${id} was requested, and is deleted already`);
+    throw new N3xError('N3X_NOT_FOUND', `snapshot ${id} was requested, but has already been deleted`);
   return { snapshot: snapshotView(state, snapshot), changed, index };
 }
 
@@ -161,7 +161,7 @@ function newestOfAll(state: ClusterState, snapshots: readonly Snapshot[], vm: Vm
   if (found !== undefined) return found;
   if (vmVolumes(vm).length === 0)
     throw new N3xError('N3X_REFUSED', `VM ${vm.name} has no volumes, so it has no data to restore`);
-  const message = `no user took a snapshot of all volumes that VM ${vm.name} has now: \`n3xctl snapshot create ${vm.name}\` takes one, and --snapshot names another`;
+  const message = `there is no manual snapshot of all current volumes of VM ${vm.name}: \`n3xctl snapshot create ${vm.name}\` takes one, and --snapshot names another`;
   throw new N3xError('N3X_NOT_FOUND', message);
 }
 

@@ -74,7 +74,7 @@ function setNotes({ labels }: VmSpec): string[] {
   const set = labels[SET_LABEL];
   if (set === undefined) return [];
   return [
-    `the VM was a member of the set ${set}, and comes back as a single VM: no update of a set reaches it. A restore with --in-place gives a member its data`,
+    `the VM was a member of the set ${set}, and comes back as a single VM: updates of the set no longer apply to it. To restore the data of a member, use --in-place`,
   ];
 }
 
@@ -101,7 +101,7 @@ function protectionOf(call: RestoreCall, manifest: Manifest, name: string, after
   if (manifest.protected !== true || after === 'test' || state.vm(manifest.name) !== undefined) return false;
   const isAllowed = call.caller.allows({ action: 'vm.protect', name, project: projectOf(name) });
   if (name === manifest.name && isAllowed && inForce(state, 8)) return true;
-  return `${manifest.name} was protected against deletion. For that, run \`n3xctl vm protect ${name}\``;
+  return `${manifest.name} was protected against deletion. To protect it again, run \`n3xctl vm protect ${name}\``;
 }
 
 /** Checks all that the new VM needs, and only then creates it with its job. */
@@ -132,7 +132,7 @@ async function create(
   const dataMib = isMeasured ? allVolumes(manifest).map((one) => one.dataMib ?? one.sizeMib) : undefined;
   const plan = await planFor(call, wanted, { ...choices, declared, dataMib }, of?.vm === name);
   if (plan.dataMib !== undefined) {
-    const because = 'Only the data of its volumes fits, so they would overcommit a pool';
+    const because = 'The data of its volumes fits, but their full size would overcommit a pool';
     call.caller.require({ action: PRIVILEGED, project: projectOf(name), name, because });
   }
   const { spec, host, leftOut } = plan;
@@ -233,7 +233,7 @@ async function testBackup(call: Call<'testBackup'>): Promise<RouteResult<'testBa
   const choices = { name: qualifiedName(projectOf(backup.vm), `backup-test-${randomUUID().slice(0, 6)}`), host, pool };
   const spec = testSpec(restoredSpec(manifest, choices));
   if (spec === undefined) {
-    const message = `VM ${backup.vm} is made from a flake of yours, so n3x cannot take its network away: restore it with --as`;
+    const message = `VM ${backup.vm} is built from your own flake, so n3x cannot boot it without a network: restore it with --as`;
     throw new N3xError('N3X_REFUSED', message);
   }
   return await create(call, manifest, spec, { ...choices, mustStart: true }, { of: storedAs(backup), after: 'test' });
@@ -254,7 +254,7 @@ export const IMPORT: GuestUpgrade = {
   open: async (backend, vm, _query, signal) => {
     const state = backend.state();
     const job = state && activeJobs(state).find(({ type, creates }) => type === 'import' && creates?.uid === vm.uid);
-    if (!job) throw new N3xError('N3X_CONFLICT', `VM ${vm.name} waits for no file`);
+    if (!job) throw new N3xError('N3X_CONFLICT', `VM ${vm.name} is not waiting for an import file`);
     const input = backend.backups.clients.attach(job.name);
     signal.addEventListener('abort', () => input.writableEnded || input.destroy());
     return { input, output: new PassThrough() };

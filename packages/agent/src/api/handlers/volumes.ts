@@ -236,10 +236,10 @@ function lateNotes({ name: vm, spec, replication }: Vm, name: string): string[] 
   return [
     problem === undefined
       ? `the running guest gets the disk with the serial number ${serial}`
-      : `${vm} keeps running without the disk, because ${problem}. It gets it at its next start: \`n3xctl vm restart ${vm}\``,
+      : `${vm} keeps running without the disk, because ${problem}. It gets the disk at its next start: \`n3xctl vm restart ${vm}\``,
     problem === undefined &&
       mountPoint &&
-      `cloud-init mounts it from the next start of the VM on. To mount it now, run in the guest: ${mount}`,
+      `cloud-init mounts it at the next start of the VM. To mount it now, run in the guest: ${mount}`,
     replication && `${vm} can fail over again once its next replica has the new volume`,
   ].filter((one) => typeof one === 'string');
 }

@@ -59,7 +59,8 @@ export function userDataFlaw(userData: string): Flaw | undefined {
   if ((format === '#!' || isTemplate) && /^\s/.test(text))
     return { isCertain: !isTemplate, text: `remove the spaces and empty lines before ${format}` };
   const rest = head.slice(format.length).trim();
-  if (isTemplate && rest !== '') return { isCertain: true, text: `its first line goes on after jinja: ${FOLDED}` };
+  if (isTemplate && rest !== '')
+    return { isCertain: true, text: `its first line has more text after "jinja": ${FOLDED}` };
   if (isTemplate && /^.*\n\s*[^\s#{]/.test(trimmed))
     return { isCertain: false, text: 'the second line of a template must be #cloud-config, or #! for a script' };
   const isOneLine = !/[\r\n]/.test(trimmed);

@@ -85,7 +85,7 @@ export class Inventory {
         `${what} is outside the folders that ${name} shares (${shareRoots.join(', ') || 'none'}): add it to shares.roots in the configuration of ${name}`,
       );
     };
-    return await withDeadline(inspect(), FOLDER_MS, `a look at the folder ${path} of ${name}`, () => undefined);
+    return await withDeadline(inspect(), FOLDER_MS, `checking the folder ${path} of ${name}`, () => undefined);
   }
 
   /** The guest can read its ROM, so no other file of the host may pass for one. */
@@ -97,7 +97,7 @@ export class Inventory {
     await using file = await open(path, 'r');
     const { buffer } = await file.read(Buffer.alloc(2), 0, 2, 0);
     if (buffer.readUInt16BE() !== 0x55aa)
-      refuse(`${path} on ${name} is no option ROM: name a file that begins with the bytes 55 aa`);
+      refuse(`${path} on ${name} is not an option ROM: name a file that begins with the bytes 55 aa`);
   }
 
   #refuseChanged(mapping: NamedMapping & { readonly type: 'pci' }, found: readonly Hardware[]): void {

@@ -51,7 +51,7 @@ export class HostFence implements FencePort {
     this.#waiting += 1;
     this.#last = this.#last.then(async () => {
       const outcome: FenceOutcome = full
-        ? { ok: false, message: 'earlier orders to arm the fencing watchdog are still pending' }
+        ? { ok: false, message: 'earlier requests to arm the fencing watchdog are still pending' }
         : await this.#arm(deadlineMs);
       this.#waiting -= 1;
       if (!this.#closed) this.#options.onArmed(deadlineMs, outcome);

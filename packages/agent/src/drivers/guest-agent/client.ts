@@ -23,7 +23,7 @@ const MESSAGES: Readonly<Record<Code, string>> = {
   Busy: 'qemu-ga is busy with a snapshot, the keys or the clock: try again',
   Paused: 'the guest is paused',
   NoAnswer: 'qemu-ga in the guest does not answer: if the guest works, restart qemu-guest-agent there',
-  BadAnswer: 'qemu-ga in the guest sends too much, or no valid answer: restart qemu-guest-agent there',
+  BadAnswer: 'qemu-ga in the guest sends an invalid or oversized answer: restart qemu-guest-agent there',
 };
 
 /** The agent cannot be used now. */

@@ -220,7 +220,7 @@ t.test('an agent that hangs, is gone or sends 1 GiB gives one line, and the gues
   for (const flood of ['dd if=/dev/zero bs=1M count=1024', "yes ''"]) {
     await freePort();
     await inGuest(`{ ${flood} >$port & }`);
-    t.match((await report('BadAnswer')).problem?.message, /sends too much/);
+    t.match((await report('BadAnswer')).problem?.message, /invalid or oversized answer/);
   }
   await restartAgent();
   const seen = await host.until('db', ({ unhealthy, keys }) => unhealthy === undefined && keys?.state === 'failed');

@@ -109,7 +109,7 @@ export function refuseWithoutPause(guest: Omit<RunningGuest, 'note'>): void {
 function controlOf({ name, hypervisor }: Omit<RunningGuest, 'note'>): Control {
   const control = CONTROLS.get(hypervisor);
   if (control !== undefined) return control;
-  const message = `n3x cannot pause ${hypervisor}, so the volumes of ${name} have no common moment: stop it first, or take snapshots of single volumes`;
+  const message = `n3x cannot pause ${hypervisor}, so it cannot snapshot all volumes of ${name} at the same moment: stop it first, or take snapshots of single volumes`;
   throw new DriverFailure('Unsupported', message, false);
 }
 
@@ -122,7 +122,7 @@ async function connect<Ready extends Connection>(
   for (;;) {
     try {
       const socket = await control.socket(guest.pid);
-      if (socket === undefined) throw new Error('its runner has none, so set microvm.socket');
+      if (socket === undefined) throw new Error('its runner has no control socket, so set microvm.socket');
       return await control.greet(await LineSocket.open(socket), deadline - performance.now());
     } catch (error) {
       if (error instanceof FileRefused) throw new DriverFailure('FileRefused', error.message, true);

@@ -114,7 +114,7 @@ export class NbdClient implements AsyncDisposable {
         const header = await this.#take(16);
         const place = places.get(header.readUInt32BE(12));
         if (header.readUInt32BE(0) !== MAGIC.simpleReply || place === undefined)
-          throw new Error('QEMU has sent an answer that nobody asked for');
+          throw new Error('QEMU sent an unexpected answer');
         if (header.readUInt32BE(4) !== 0) throw new Error(`QEMU cannot read it (error ${header.readUInt32BE(4)})`);
         places.delete(header.readUInt32BE(12));
         await this.#fill(place);
@@ -178,7 +178,7 @@ export class NbdClient implements AsyncDisposable {
   }
 
   async #take(length: number): Promise<Buffer> {
-    if (length > REPLY_BYTES_MAX) throw new Error('QEMU has sent too long an answer');
+    if (length > REPLY_BYTES_MAX) throw new Error('QEMU sent an answer that is too long');
     const bytes = Buffer.allocUnsafe(length);
     await this.#fill(bytes);
     return bytes;

@@ -18,10 +18,12 @@ const OTHER_HELPERS = ['/usr/lib/qemu/qemu-bridge-helper', '/usr/libexec/qemu-br
 
 /** A guest may change a page while it is written directly. Its checksum is then wrong, and the block unreadable. */
 async function whyChecksummed(path: string, fileSystem: number): Promise<string | undefined> {
-  if (fileSystem === ZFS) return 'it could spoil the checksums of ZFS: use a pool of type zfs';
+  if (fileSystem === ZFS) return 'it could cause checksum errors in ZFS: use a pool of type zfs';
   if (fileSystem !== BTRFS) return undefined;
   const { stdout } = await exec(['lsattr', path], { timeoutMs: ANSWER_MS });
-  return /^\S*C/.test(stdout) ? undefined : 'an image on btrfs lacks NOCOW: a restore from a backup makes one with it';
+  return /^\S*C/.test(stdout)
+    ? undefined
+    : 'an image on btrfs lacks NOCOW: restore the VM from a backup to get an image with NOCOW';
 }
 
 /** What the image at `path` allows. Rejects with a system error. */
@@ -52,7 +54,7 @@ export async function whyNoIoUring(qemu: string | undefined): Promise<string | u
     [qemu, '-machine', 'none', '-nodefaults', '-display', 'none', '-drive', drive, '-monitor', 'stdio'],
     { timeoutMs: ANSWER_MS, input: Readable.from(['quit\n']) },
   );
-  if (timedOut) return 'its trial took too long: the next start tries again';
+  if (timedOut) return 'the test for it took too long: the next start tries again';
   if (code !== 0) return "the host's QEMU or kernel lacks it";
   withIoUring.add(qemu);
   return undefined;

@@ -41,7 +41,7 @@ export async function addressProblem(exec: Exec, address: string): Promise<strin
   try {
     const device = await deviceFor(exec, address);
     const [mac] = address.includes(':') ? [] : await arping(exec, ['-D', '-c', '1', '-I', device, address]);
-    return mac === undefined ? undefined : `machine ${mac} has it`;
+    return mac === undefined ? undefined : `machine ${mac} already uses that address`;
   } catch (error) {
     return describeError(error);
   }

@@ -79,7 +79,7 @@ export class Firewall {
     const guest = allNetworks(all)
       .flatMap(({ guests }) => guests)
       .find(({ addresses }) => addresses.includes(port.address));
-    return `port ${port.hostPort}/${port.protocol} does not lead to VM ${guest?.vm}, because a program of the host has it: publish another`;
+    return `port ${port.hostPort}/${port.protocol} is not forwarded to VM ${guest?.vm}, because a program on the host uses it: publish another port`;
   }
 
   /** Whether somebody has removed the table with the rules. Costs much less than `keep`. */

@@ -64,7 +64,7 @@ export class NameServer {
       // Guests still need their addresses.
       this.#isPortTaken = true;
       await this.#serve(networks);
-      throw new Error('another program of this host has port 53, so guests get addresses and no names', {
+      throw new Error('another program on this host uses port 53, so guests get DHCP but no DNS', {
         cause: error,
       });
     }

@@ -148,7 +148,7 @@ export class NetworkDriver implements NetworkPort {
 
   /** Why guests cannot use this network; empty if they can. */
   problemOf(network: string): string {
-    return this.#observed.find(({ name }) => name === network)?.problem ?? 'n3xd has not made its links yet';
+    return this.#observed.find(({ name }) => name === network)?.problem ?? 'n3xd has not created its interfaces yet';
   }
 
   /**
@@ -354,7 +354,7 @@ export class NetworkDriver implements NetworkPort {
   async #connect(found: FoundLinks, network: HostNetwork, over: string | undefined): Promise<boolean> {
     const foreign = foreignLink(found, network, this.#maker);
     if (foreign !== undefined)
-      throw new Error(`there is a link ${foreign} that n3xd has not made: rename or delete it`);
+      throw new Error(`there is an interface ${foreign} that n3xd did not create: rename or delete it`);
     const commands = linkCommands(found, network, over, this.#maker);
     await batch(this.#exec, ['ip'], commands);
     await this.#changeTaps(tapCommands(found, network, this.#maker));

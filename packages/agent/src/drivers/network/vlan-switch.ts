@@ -59,7 +59,7 @@ export function switchCommands(found: FoundLinks, bridge: Link, { mark }: Maker)
   for (const [one, master] of masters) {
     const link = found.links.get(one);
     if ((link?.ifalias ?? mark) !== mark)
-      throw new Error(`there is a link ${one} that n3xd has not made: rename or delete it`);
+      throw new Error(`there is an interface ${one} that n3xd did not create: rename or delete it`);
     if (link?.ifalias === undefined) commands.push(`link set dev ${one} alias ${mark}${WITHOUT_ADDRESS}`);
     if (link?.mtu !== mtu) commands.push(`link set dev ${one} mtu ${mtu}`);
     if (master !== undefined && link?.master !== master) {

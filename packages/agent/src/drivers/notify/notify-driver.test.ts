@@ -123,7 +123,7 @@ t.test('TLS is checked, also through the proxy of the host', async (t) => {
   t.equal(await to('alerts.localhost', {}, 2000), 'no answer within 2 s');
   await t.resolves(left.promise, 'no connection to a silent proxy stays open');
   process.env['https_proxy'] = `http://ops:${SECRET}@`;
-  t.equal(await to('alerts.localhost'), 'the proxy in the environment of n3xd is no valid URL');
+  t.equal(await to('alerts.localhost'), 'the proxy in the environment of n3xd is not a valid URL');
 });
 
 t.test('a wrong file is named, and not quoted', async (t) => {

@@ -32,7 +32,7 @@ export class Ipmi {
     if (isUtf8(value) && /^\P{Cc}+$/u.test(this.#password) && Buffer.byteLength(this.#password) <= PASSWORD_BYTES)
       return;
     const { secret } = access.bmc;
-    const message = `a password of IPMI is one line of 1 to ${PASSWORD_BYTES} bytes, and secret ${secret} is not: change it with \`n3xctl secret set ${secret}\``;
+    const message = `an IPMI password is one line of 1 to ${PASSWORD_BYTES} bytes, and secret ${secret} is not: change it with \`n3xctl secret set ${secret}\``;
     throw new N3xError('N3X_REFUSED', message);
   }
 
@@ -48,7 +48,7 @@ export class Ipmi {
 
   /** Resolves when the BMC has accepted the order. */
   async switch(order: PowerOrder): Promise<void> {
-    const advice = `it may have taken the order, see \`n3xctl host power ${this.#access.host} status\``;
+    const advice = `it may have run the command, see \`n3xctl host power ${this.#access.host} status\``;
     await this.#chassis(['power', order], /^Chassis Power Control/m, advice);
   }
 

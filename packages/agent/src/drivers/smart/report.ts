@@ -196,7 +196,7 @@ export function reportOf(text: string, isUsb: boolean): Report | undefined {
   if (output === undefined) return undefined;
   const { exit_status: code, messages = [] } = output.smartctl;
   if (code === EXIT.asleep) return { type: 'asleep' };
-  if (code === EXIT.sleepUnknown) return { type: 'unreadable', reason: 'it cannot say whether it sleeps' };
+  if (code === EXIT.sleepUnknown) return { type: 'unreadable', reason: 'it does not report whether it is in standby' };
   // The other bits also tell of old errors and of commands that a healthy disk lacks, so only the data decides.
   if ((output.smart_status ?? output.ata_smart_attributes ?? output.nvme_smart_health_information_log) !== undefined)
     return { type: 'health', health: healthOf(output) };

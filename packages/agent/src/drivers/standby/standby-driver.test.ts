@@ -140,7 +140,7 @@ t.test('nothing is copied to a disk that is nearly full, and nothing is built', 
   const host = await new Standby().start();
   host.space = { size: 100 * 2 ** 20, free: 12 * 2 ** 20 };
   t.match(await host.hold('a', A), { reason: 'DiskFull', message: /keeps 10M free, but its Nix store has 12M/ });
-  t.match(await host.hold('a', `${A}.drv`), { reason: 'NotCopied', message: /no store path/ });
+  t.match(await host.hold('a', `${A}.drv`), { reason: 'NotCopied', message: /not a store path/ });
   const unknown = `/nix/store/${'0'.repeat(32)}-none`;
   t.match(await host.hold('a', unknown), { reason: 'NotCopied', message: /n1: it does not have it$/ });
   t.same(host.held, []);

@@ -165,7 +165,7 @@ export class StandbyDriver implements StandbyPort {
   }
 
   async #hold({ name, runner, vm }: Extract<StandbyAction, { type: 'hold' }>, signal: AbortSignal): Promise<void> {
-    if (!isRunnerPath(runner)) throw new DriverFailure(NOT_COPIED, 'was given a runner that is no store path', true);
+    if (!isRunnerPath(runner)) throw new DriverFailure(NOT_COPIED, 'was given a runner that is not a store path', true);
     const build = async (own: DriverVm) => this.#root(name, await this.#build(own, runner, signal), signal);
     if (vm?.claimed !== undefined) await build(vm);
     else {

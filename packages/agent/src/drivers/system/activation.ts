@@ -84,7 +84,7 @@ async function rebootProblem(host: ActivationHost, record: ChangeRecord, signal:
   const { places, exec } = host;
   const { from, to, default: stays } = record.recorded;
   const restarts = Number((await record.text('restarts')) ?? '0');
-  if (restarts >= REBOOTS_MAX) return `the host has restarted ${restarts} times, and the change did not go on`;
+  if (restarts >= REBOOTS_MAX) return `the host has restarted ${restarts} times, and the change did not continue`;
   await record.write('restarts', String(restarts + 1));
   if (from !== to) {
     const code = await record.text('switched');

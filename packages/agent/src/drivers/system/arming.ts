@@ -39,7 +39,7 @@ export async function arm(host: ArmedHost, change: SystemChange): Promise<void> 
   const { places, units } = host;
   const found = await ChangeRecord.read(places);
   if (found?.recorded.token === change.token && (await units.runs(GUARD_UNIT))) return;
-  if (found !== undefined) throw new Error('another change of this host has a record');
+  if (found !== undefined) throw new Error('another system change is already recorded on this host');
   const { running, next } = await systemsOf(places);
   if (running !== change.from) {
     throw new DriverFailure('HostError', `somebody else has changed this host to ${running}`, false);

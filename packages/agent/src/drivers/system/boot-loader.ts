@@ -80,7 +80,7 @@ export async function loaderChange(running: string, to: string): Promise<string 
   const before = await installerOf(running);
   const after = await installerOf(to);
   if (before === undefined || after === undefined || before === after) return undefined;
-  return `the new system has another boot loader (${after}, not ${before}), which n3x could not take back: run "nixos-rebuild boot --install-bootloader" on this host`;
+  return `the new system has another boot loader (${after}, not ${before}), which n3x could not roll back: run "nixos-rebuild boot --install-bootloader" on this host`;
 }
 
 /**

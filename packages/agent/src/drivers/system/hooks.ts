@@ -43,7 +43,7 @@ export class Hooks {
     const turn = turnSchema.parse(given);
     const why = await this.#whyFailed(hook, turn, signal).catch(describeError);
     signal.throwIfAborted();
-    const message = why === undefined ? '' : `the hook ${hook} its turn failed: ${why}`;
+    const message = why === undefined ? '' : `the hook that runs ${hook} its update failed: ${why}`;
     const outcome: PartOutcome = { ok: why === undefined, message };
     this.#turn = hook === 'before' ? { ...turn, before: outcome } : { ...this.#turn, ...turn, after: outcome };
   }

@@ -14,6 +14,6 @@ t.test('a store path names its package', async (t) => {
 t.test('changed packages come before new and removed ones', async (t) => {
   const before = ['nginx-1.26.1', 'openssl-3.0.13', 'openssl-3.0.13-bin', 'vim-9.1', 'etc'].map(path);
   const after = ['nginx-1.28.0', 'openssl-3.0.13', 'curl-8.9', 'etc-x'].map(path);
-  t.same(packageChanges(before, after), ['nginx 1.26.1 → 1.28.0', 'curl 8.9 is new', 'vim 9.1 goes']);
+  t.same(packageChanges(before, after), ['nginx 1.26.1 → 1.28.0', 'curl 8.9 is new', 'vim 9.1 is removed']);
   t.same(packageChanges(before, before), []);
 });

@@ -40,7 +40,7 @@ export function packageChanges(before: readonly string[], after: readonly string
     const was = old.get(name);
     const is = next.get(name);
     if (was === undefined && is !== undefined) added.push(`${name} ${listed(is)} is new`);
-    else if (is === undefined && was !== undefined) removed.push(`${name} ${listed(was)} goes`);
+    else if (is === undefined && was !== undefined) removed.push(`${name} ${listed(was)} is removed`);
     else if (was !== undefined && is !== undefined) {
       const before = listed(was);
       const after = listed(is);

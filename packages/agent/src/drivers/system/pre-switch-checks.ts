@@ -41,7 +41,7 @@ export async function mustPassPreSwitchChecks(
   if (result.code === 0) return;
   const said = `${result.stdout}\n${result.stderr}`.split('\n').filter((line) => line.trim() !== '');
   const why = result.timedOut
-    ? `no end after ${LIMIT_SECONDS} s`
+    ? `not finished after ${LIMIT_SECONDS} s`
     : (result.spawnError ?? said.slice(-LINES).join(' | '));
   const message = `the pre-switch checks of the new system failed (system.preSwitchChecks)${why === '' ? '' : `: ${why}`}`;
   throw new DriverFailure('Unsupported', message, false);

@@ -144,7 +144,7 @@ async function* followJournal(
       if (text !== '') yield Buffer.from(text);
     }
     const result = await ended;
-    if (!signal.aborted) yield Buffer.from(`n3x: the journal cannot be read on: ${whatWentWrong(result)}\n`);
+    if (!signal.aborted) yield Buffer.from(`n3x: cannot continue reading the journal: ${whatWentWrong(result)}\n`);
   } finally {
     end.abort();
   }

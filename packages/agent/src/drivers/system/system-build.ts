@@ -96,7 +96,7 @@ export class SystemBuild {
     }
     if (!(await this.#guardsItself(to))) {
       throw refuse(
-        `the new system could not take the host back after a failed boot: its configuration needs services.n3x with the same data_dir`,
+        `the new system could not roll the host back after a failed boot: its configuration needs services.n3x with the same data_dir`,
       );
     }
   }

@@ -206,7 +206,7 @@ t.test('a change that cannot begin leaves no record', { buffered: true }, async 
   t.equal(host.system?.change, undefined);
   t.same(await host.perform({ type: 'arm', change: host.change() }), OK);
   const second = await host.perform({ type: 'arm', change: host.change('new', { token: 8 }) });
-  t.match(second, { ok: false, message: /another change/ });
+  t.match(second, { ok: false, message: /another system change/ });
 });
 
 t.test('a host that was updated is looked at again', { buffered: true }, async (t) => {

@@ -273,7 +273,7 @@ export class SystemDriver implements SystemPort {
   async #record(): Promise<ChangeRecord | undefined> {
     const record = await ChangeRecord.read(this.#options.places);
     if (record === undefined && this.#mayChange && (await this.#host.units.runs(GUARD_UNIT))) {
-      throw new Error('a file system hides the record of the change, and the guard will take the host back');
+      throw new Error('a file system hides the record of the change, so the host will be rolled back');
     }
     this.#mayChange = record !== undefined;
     return record;

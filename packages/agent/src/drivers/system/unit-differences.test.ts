@@ -34,7 +34,7 @@ t.test('drop-ins count, also of instances and of whole types', async (t) => {
     [`${U}/service.d/limits.conf`]: '1',
   };
   t.same(await changes({ ...same, ...before }, { ...same, ...after }), [
-    ...['dbus.service', 'every service is new', 'microvm@a.service goes', 'microvm@b.service is new'],
+    ...['dbus.service', 'every service is new', 'microvm@a.service is removed', 'microvm@b.service is new'],
     'systemd-networkd.service',
   ]);
   t.same(await changes({ ...same, ...before }, { ...same, ...before }), []);
@@ -50,7 +50,7 @@ t.test('file systems and the settings of systemd come first', async (t) => {
       { fstab: after, 'systemd/system.conf': '2', [`${U}/a.service`]: 'a' },
     ),
     [
-      ...['mount /mnt/data is new', 'mount /old goes', 'mount /srv', 'swap /dev/e is new'],
+      ...['mount /mnt/data is new', 'mount /old is removed', 'mount /srv', 'swap /dev/e is new'],
       ...['systemd itself (system.conf)', 'a.service is new'],
     ],
   );
@@ -70,6 +70,6 @@ t.test('masks, dependencies, other types and the units of users count, and a bro
     [`${U}/multi-user.target.wants/idle.service`]: '-> ../idle.service',
   };
   t.same(await changes({ ...same, ...before }, { ...same, ...after }), [
-    ...['idle.service', 'sshd.service goes', 'system.slice', 'mine.service of users is new'],
+    ...['idle.service', 'sshd.service is removed', 'system.slice', 'mine.service of users is new'],
   ]);
 });

@@ -30,7 +30,8 @@ export async function changedUnits(before: string, after: string): Promise<strin
     for (const name of [...new Set([...old.keys(), ...next.keys()])].sort()) {
       const was = old.get(name);
       const is = next.get(name);
-      if (was !== is) changes.push(was === undefined ? `${name} is new` : is === undefined ? `${name} goes` : name);
+      if (was !== is)
+        changes.push(was === undefined ? `${name} is new` : is === undefined ? `${name} is removed` : name);
     }
   }
   return changes;

@@ -84,7 +84,7 @@ async function renameProblem(layout: Layout, vm: DriverVm, next: readonly DataPl
     moves.push(`${from} to ${to}`);
   }
   if (moves.length === 0) return undefined;
-  return `the build has other paths for its data, so ${emptied.join(' and ')} would be empty: declare the old ones again, or stop the VM and move ${moves.join(' and ')}`;
+  return `the new build keeps its data at other paths, so ${emptied.join(' and ')} would be empty: declare the old ones again, or stop the VM and move ${moves.join(' and ')}`;
 }
 
 /** Why a build would give its guest the data of another VM. A flake with absolute paths does that under a second name. */

@@ -81,7 +81,10 @@ export const METRICS = {
     'Volumes whose scheduled snapshots fail or are late. Absent without a schedule.',
     ...VM,
   ),
-  n3x_vm_backup_age_seconds: gauge('Time without a good scheduled backup. Absent without a schedule.', ...VM),
+  n3x_vm_backup_age_seconds: gauge(
+    'Time since the last successful scheduled backup. Absent without a schedule.',
+    ...VM,
+  ),
   n3x_vm_backup_failing: gauge('1 if the last backup to the target of a schedule has failed.', ...VM),
   n3x_vm_info: gauge('Always 1. The hypervisor is unknown for a VM from a flake.', ...VM, 'hypervisor'),
   n3x_vm_cpu_seconds_total: counter('CPU time of the VM and its hypervisor.', ...VM),

@@ -132,6 +132,6 @@ t.test('an endpoint gets the path for traces, and has no credentials', async (t)
   for (const path of ['', '/', '/v1/traces', '/v1/traces/'])
     t.equal(read(`http://c:4318${path}`).data?.trace.endpoint, 'http://c:4318/v1/traces');
   t.equal(read('https://c/otlp').data?.trace.endpoint, 'https://c/otlp/v1/traces');
-  for (const wrong of ['', 'c:4318', 'grpc://c']) t.match(read(wrong).error?.message, 'no http or https URL');
+  for (const wrong of ['', 'c:4318', 'grpc://c']) t.match(read(wrong).error?.message, 'not an http or https URL');
   for (const wrong of ['https://a:b@c', 'https://c/?key=1']) t.match(read(wrong).error?.message, 'headers_file');
 });

@@ -106,7 +106,8 @@ export async function exportVm(
   }
   const path = await realpath(resolve(cwd, file)).catch(() => resolve(cwd, file));
   const found = await stat(path).catch(() => undefined);
-  if (found?.isFile() === false) throw new UsageError(`${file} is no plain file: name one, or - for standard output`);
+  if (found?.isFile() === false)
+    throw new UsageError(`${file} is not a regular file: name one, or - for standard output`);
   if (found !== undefined && found.size > 0 && flags.force !== true) {
     throw new N3xError(ERROR_CODES.conflict, `${file} exists: choose another name, or add --force`);
   }

@@ -54,7 +54,7 @@ async function* download(context: Context, place: Place, { source }: BackupFiles
 async function destinationOf(cwd: string, named: string, { path, backup }: Place): Promise<string> {
   const to = resolve(cwd, named);
   const isDirectory = (await stat(to).catch(() => undefined))?.isDirectory() === true;
-  if (!isDirectory && named.endsWith('/')) throw new UsageError(`${named} is no directory: create it first`);
+  if (!isDirectory && named.endsWith('/')) throw new UsageError(`${named} is not a directory: create it first`);
   return isDirectory ? join(to, posix.basename(posix.resolve('/', path)) || backup) : to;
 }
 

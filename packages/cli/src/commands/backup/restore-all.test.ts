@@ -141,7 +141,7 @@ t.test('it never guesses the cluster, nor the newest backup', async (t) => {
   const c = 'c'.repeat(32);
   const lab = await spare(t, [backup('a', 1), backup('b', 1, b), backup('c', 1, c, 'work')]);
   t.match(await lab.run(), { code: 2, stderr: /--cluster from .*bbbbbbbb \(home, last backup / });
-  t.match(await lab.run('--cluster', 'home'), { code: 2, stderr: /home names several/ });
+  t.match(await lab.run('--cluster', 'home'), { code: 2, stderr: /home matches several/ });
   t.match(await lab.run('--cluster', 'hom'), { code: 3 });
   lab.problems.push('target two does not answer');
   t.match(await lab.run('--cluster', 'work'), { code: 1, stderr: /not complete: target two/ });

@@ -29,15 +29,19 @@ function described(clusters: readonly (readonly BackupView[])[]): string {
 export function ofClusters(all: readonly BackupView[], names: readonly string[] = []): BackupView[] {
   const clusters = [...Map.groupBy(all, idOf).values()];
   if (names.length === 0 && clusters.length > 1) {
-    throw new UsageError(`the backups are of several clusters: choose with --cluster from ${described(clusters)}`);
+    throw new UsageError(`the backups come from several clusters: choose with --cluster from ${described(clusters)}`);
   }
   const ids = names.map((name) => {
     const isMeant = (one: BackupView) => one.cluster === name || (name.length >= 8 && idOf(one).startsWith(name));
     const found = clusters.filter((backups) => backups.some(isMeant));
     const [[first] = []] = found;
-    if (found.length > 1) throw new UsageError(`--cluster: ${name} names several: give an id from ${described(found)}`);
+    if (found.length > 1)
+      throw new UsageError(`--cluster: ${name} matches several clusters: give an id from ${described(found)}`);
     if (first !== undefined) return idOf(first);
-    throw new N3xError(ERROR_CODES.notFound, `no backup is of a cluster ${name}: choose from ${described(clusters)}`);
+    throw new N3xError(
+      ERROR_CODES.notFound,
+      `there is no backup from a cluster ${name}: choose from ${described(clusters)}`,
+    );
   });
   return all.filter((one) => ids.length === 0 || ids.includes(idOf(one)));
 }

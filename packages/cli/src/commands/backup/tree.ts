@@ -10,7 +10,7 @@ const ALL = ['-A, --all-projects', 'list all projects'] as const;
 const BACKUP = ['<backup>', 'id of a backup, or the name of a VM for its newest one'] as const;
 const QUIESCE = ['--quiesce', 'ask the guest to freeze its file systems for the snapshot'] as const;
 const AT = ['--at <times>', 'times of the day, like 02:30 or 06:00,18:00'] as const;
-const KEEP = ['--keep <rule>', 'what to keep: 7d,4w,12m is one each of 7 days, 4 weeks and 12 months'] as const;
+const KEEP = ['--keep <rule>', 'what to keep: 7d,4w,12m keeps 7 daily, 4 weekly and 12 monthly backups'] as const;
 const KEY_FILE = ['--key-file <path>', 'the password that encrypts the repository'] as const;
 const NO_SECRETS = ['--no-secrets', "do not let its key open the cluster's secrets"] as const;
 const JOB = { until: 'the job has ended', waits: true } as const;
@@ -18,7 +18,7 @@ const FULL_COPY = 'A share on ext4, and a mirror of a stopped VM, need free spac
 const NEW_VM = `The VM gets a new machine id, and new MACs unless its spec names them. Under another name it also gives up fixed
 addresses and host ports. If no host can keep one of its settings, it comes back without that, and a note says how to
 put it back.`;
-const IN_PLACE = `--in-place gives the existing VM the data instead. It runs until the data is there, and then restarts. It keeps its
+const IN_PLACE = `--in-place gives the existing VM the data instead. It keeps running until the data is restored, and then restarts. It keeps its
 settings, addresses and rules, and its old volumes stay until you delete them.`;
 const FOREIGN_VM = `From another manager:
 Shut the original down first. The VM keeps its disks, MACs and firmware, and stays stopped without --start. The options
@@ -57,7 +57,7 @@ export function addClusterRestore(add: AddVerb): void {
       'n3xctl cluster restore --from sftp:nas:/backups --key-file /etc/n3x/backup-key',
       'n3xctl cluster restore --from /mnt/backup --key-file /etc/n3x/backup-key --dry-run',
     ],
-    notes: `Run it on a host without a cluster, which has the files. All former hosts are given up. Repeat it after a break.
+    notes: `Run it on a host without a cluster, which has the files. All former hosts are given up. If it is interrupted, repeat it.
 VMs lose the rules that this host alone cannot keep, and a note says how to put each back.`,
     load: async () => (await import('./restore-cluster.ts')).restoreCluster,
   })
@@ -67,7 +67,7 @@ VMs lose the rules that this host alone cannot keep, and a note says how to put 
     .option('--cluster <cluster>', 'name or id of the cluster, if several share the repository')
     .option('--state <id>', 'an earlier state, which --dry-run lists')
     .option('--state-only', 'restore no data and keep all rules, so that more hosts can join first')
-    .option('--no-start', 'leave the VMs stopped that get data')
+    .option('--no-start', 'do not start the restored VMs')
     .option('--dry-run', 'show what would come back, and change nothing');
 }
 
@@ -123,9 +123,9 @@ function addMaintenanceOptions(command: Command): void {
     .option('--copy-to <target>', 'copy each backup to this second target')
     .option('--no-copy-to', 'make no copies')
     .option('--verify <days>', 'read all data of its targets this often, like 7d')
-    .option('--no-verify', 'do not read the targets')
+    .option('--no-verify', 'do not verify the targets')
     .option('--test <days>', 'boot the last backup of each VM this often, like 30d')
-    .option('--no-test', 'boot no backups');
+    .option('--no-test', 'do not test the backups by booting them');
 }
 
 function addSchedules(add: AddVerb): void {
@@ -161,7 +161,7 @@ function addSchedules(add: AddVerb): void {
     .option('--time-zone <zone>', 'the zone of --at')
     .option('--target <target>', 'another target for its next backups')
     .option(...QUIESCE)
-    .option('--no-quiesce', 'take the snapshot without that')
+    .option('--no-quiesce', 'take the snapshot without freezing the file systems')
     .option(...YES);
   addMaintenanceOptions(set);
   add({
@@ -355,7 +355,7 @@ export function addVmFiles(add: AddVerb): void {
     }).argument('<path>', 'the file, or - for standard input'),
   )
     .addOption(
-      new Option('--from <manager>', 'the manager that wrote the file (default: by its content)').choices(MANAGERS),
+      new Option('--from <manager>', 'the VM manager that wrote the file (default: by its content)').choices(MANAGERS),
     )
     .addOption(repeated('--disk <key=path>', 'the file or block device for a disk of the configuration, or none'))
     .addOption(repeated('--net <interface>', 'for each interface in turn: as in `vm create`, or none (default: user)'))

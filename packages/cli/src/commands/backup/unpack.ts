@@ -43,7 +43,7 @@ export async function writeNew(reader: ByteReader, path: string | Buffer, attrib
 async function nextEntry(reader: ByteReader): Promise<TarEntry | undefined> {
   const entry = await nextTarEntry(reader);
   if (entry === 'truncated') throw damaged('ends too early');
-  if (entry === 'invalid') throw damaged('is no archive');
+  if (entry === 'invalid') throw damaged('is not an archive');
   return entry === 'end' ? undefined : entry;
 }
 
@@ -91,7 +91,7 @@ export async function unpack(reader: ByteReader, top: string): Promise<string[]>
     } else if (type === TAR_TYPE.hardLink) await linkAgain(pathOf(target), path);
     else throw damaged('has an unknown kind of file');
   }
-  if (!directories.has('.')) throw damaged('is no directory');
+  if (!directories.has('.')) throw damaged('is not a directory');
   for (const [name, { mode, modifiedAtMs }] of directories) {
     // Its owner must be able to move and delete it.
     await chmod(pathOf(name), (mode & PERMISSIONS) | 0o700);
@@ -100,7 +100,7 @@ export async function unpack(reader: ByteReader, top: string): Promise<string[]>
   const notes: string[] = [];
   if (leftOut.size > placeholders)
     notes.push(
-      `devices and pipes are left out (${leftOut.size - placeholders}): the destination - gives an archive with them`,
+      `devices and pipes are left out (${leftOut.size - placeholders}): use - as the destination for a tar archive that includes them`,
     );
   if (placeholders > 0)
     notes.push(

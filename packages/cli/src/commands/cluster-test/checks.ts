@@ -63,7 +63,7 @@ export class Checks implements Disposable {
         if (!isClusterError(error) && !signal.aborted) throw error;
         return failed(error instanceof Error ? error.message : '');
       });
-      if (this.#stop.aborted) throw new Interrupted('stopped the test', 'the table has the checks that had ended');
+      if (this.#stop.aborted) throw new Interrupted('stopped the test', 'the table shows the checks that had finished');
       const isLost = this.#lostHosts.has(host);
       this.add(subject, isLost ? failed('the host became unreachable: see its console and its journal') : outcome);
       return !isLost && outcome.result === 'ok';

@@ -157,7 +157,7 @@ export async function checkFailover(trial: Trial, host: HostView): Promise<Outco
     const { hostName } = await until(trial, guest, 'the failover', context.deadline(WAIT_TIMEOUT_MS), runsElsewhere);
     const found = await guest.askWord('read');
     const outageMs = Math.round(performance.now() - lostAtMs);
-    if (written !== undefined && found !== written) return failed(`the guest has other data on ${hostName}`);
+    if (written !== undefined && found !== written) return failed(`the guest has different data on ${hostName}`);
     const disk = written === undefined ? 'a new disk, because the pool has no replicas' : 'its data';
     const wait = waitMs === 0 ? '' : `; your VMs first wait ${secondsText(waitMs)} for the host`;
     return ok(`answered on ${hostName} after ${secondsText(outageMs)}, with ${disk}${wait}`, { outageMs });

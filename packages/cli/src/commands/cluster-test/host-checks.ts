@@ -25,7 +25,8 @@ async function checkKvm({ scope }: Trial, host: HostView, guest: Guest): Promise
 async function checkDisk(guest: Guest): Promise<Outcome> {
   const written = await guest.askWord('write');
   const [writeBytesPerSecond = 0, readBytesPerSecond = 0] = (await guest.ask('disk_speed')).map(Number);
-  if ((await guest.askWord('read')) !== written) return failed('the guest reads other data than it has written');
+  if ((await guest.askWord('read')) !== written)
+    return failed('the data that the guest reads differs from what it wrote');
   const details = `writes ${formatBytes(writeBytesPerSecond)}/s, reads ${formatBytes(readBytesPerSecond)}/s`;
   return ok(details, { writeBytesPerSecond, readBytesPerSecond });
 }
@@ -60,7 +61,7 @@ async function checkBackup({ context, guests }: Trial, place: Place, target: str
   try {
     await restored.boots(restored.vm);
     const isWhole = (await restored.askWord('read')) === written;
-    return isWhole ? ok('restored as a new VM with its data') : failed('the restored VM has other data');
+    return isWhole ? ok('restored as a new VM with its data') : failed('the restored VM has different data');
   } finally {
     await restored.discard();
   }
@@ -73,10 +74,10 @@ async function checkMigration(hosts: readonly string[], guest: Guest): Promise<O
   const bootId = await guest.askWord('boot');
   const written = await guest.askWord('write');
   const whyOffline = await guest.migrate(to);
-  if ((await guest.askWord('read')) !== written) return failed(`the disk has other data on ${to}`);
+  if ((await guest.askWord('read')) !== written) return failed(`the disk has different data on ${to}`);
   if (whyOffline !== undefined) return ok(`offline to ${to}, because ${whyOffline}`);
   if ((await guest.askWord('boot')) !== bootId) return failed(`the guest has rebooted in the live migration to ${to}`);
-  if ((await guest.askWord('memory')) !== written) return failed(`the guest's memory has other data on ${to}`);
+  if ((await guest.askWord('memory')) !== written) return failed(`the guest's memory has different data on ${to}`);
   const pauseMs = arrivalOf(guest.vm)?.pauseMs;
   return pauseMs === undefined ? ok(`live to ${to}`) : ok(`live to ${to}, paused for ${pauseMs} ms`, { pauseMs });
 }

@@ -44,8 +44,10 @@ export async function checkNixos(trial: Trial, host: HostView): Promise<Outcome>
   const guest = await guests.bootOn(host.name, { ...request, spec });
   try {
     const problem = await loginProblem(trial, guest, key);
-    if (problem !== undefined) return failed(`the guest has booted, but takes no login: ${problem}`);
-    return ok(`built and ready after ${secondsText(guest.bootMs)}, and took an ssh login`, { bootMs: guest.bootMs });
+    if (problem !== undefined) return failed(`the guest has booted, but the ssh login fails: ${problem}`);
+    return ok(`built and ready after ${secondsText(guest.bootMs)}, and accepted an ssh login`, {
+      bootMs: guest.bootMs,
+    });
   } finally {
     await guest.discard();
   }

@@ -41,7 +41,7 @@ function chosen<T extends { readonly name: string }>(flag: string, all: readonly
   const unknown = names?.find((name) => !known.includes(name));
   if (unknown !== undefined) {
     const choices = known.length === 0 ? 'there is none' : `choose from ${known.slice(0, 16).join(', ')}`;
-    throw new N3xError(ERROR_CODES.notFound, `${flag}: ${unknown} is not there to be tested: ${choices}`);
+    throw new N3xError(ERROR_CODES.notFound, `${flag}: ${unknown} is not available for the test: ${choices}`);
   }
   return all.filter(({ name }) => names?.includes(name) ?? true);
 }
@@ -109,7 +109,9 @@ export function isMirrored({ settings }: HostView, pool: string): boolean {
 export function poolObstacle(host: HostView, { name, failure, can }: PoolView): Outcome | undefined {
   if (failure !== undefined) return failed(`the pool has failed: ${failure.message}`);
   // A mirror takes images once all hosts have the build that also copies it.
-  return isMirrored(host, name) && can?.snapshots === 'none' ? skipped(can.note ?? 'it takes no images') : undefined;
+  return isMirrored(host, name) && can?.snapshots === 'none'
+    ? skipped(can.note ?? 'it cannot store images')
+    : undefined;
 }
 
 /** The pools of a host from which a guest can boot, the tested ones first. */

@@ -44,10 +44,10 @@ t.test('wrong flags get one line, and change nothing', async (t) => {
   const { cwd, run, changes } = await cluster(t);
   mkdirSync(join(cwd, 'folder'));
   for (const [flags, code, stderr] of [
-    ['--host n9', 3, /^n3xctl: --host: n9 is not there to be tested: choose from n1, n2, n3\n$/],
-    ['--pool fast', 3, /--pool: fast is not there to be tested: choose from default\n$/],
-    ['--network home', 3, /--network: home is not there to be tested: there is none\n$/],
-    ['--target nas', 3, /--target: nas is not there/],
+    ['--host n9', 3, /^n3xctl: --host: n9 is not available for the test: choose from n1, n2, n3\n$/],
+    ['--pool fast', 3, /--pool: fast is not available for the test: choose from default\n$/],
+    ['--network home', 3, /--network: home is not available for the test: there is none\n$/],
+    ['--target nas', 3, /--target: nas is not available/],
     ['--only disk,nework', 2, /--only: .*nework.*network/],
     ['--only failover', 2, /name the host with --failover/],
     ['--clean --host n1', 2, /--clean.*cannot be used with/],

@@ -65,7 +65,7 @@ async function clean(context: Context, holder: string): Promise<void> {
   const changed = await hasProject(context);
   const leftover = await tryCleanUp(context, lock.lost);
   if (leftover !== undefined) throw leftover;
-  const text = () => `${changed ? `project ${TEST_PROJECT}: deleted` : 'no test has left anything'}\n`;
+  const text = () => `${changed ? `project ${TEST_PROJECT}: deleted` : 'nothing to clean up'}\n`;
   await context.show({ changed }, { names: [], text });
 }
 
@@ -186,7 +186,8 @@ export async function test(context: Context, _: readonly string[], flags: TestFl
   const problem = error ?? unwritten ?? (failures.length === 0 ? untested(scope, results) : undefined);
   const passed = failures.length === 0 && problem === undefined;
   await context.show({ passed, results, report: path }, { names, text: () => resultsText(results, context.paint) });
-  if (!unwritten) context.tell(`${flags.report} is a report to send in, with stand-ins for your names and addresses`);
+  if (!unwritten)
+    context.tell(`${flags.report} is a report that you can share, with placeholders for your names and addresses`);
   if (problem !== undefined) throw problem;
   if (!passed) throw new ExitWith(EXIT_CODES.failed);
 }

@@ -142,9 +142,5 @@ export async function verifyBackup(context: Context, [name = '']: readonly strin
     if (cause instanceof N3xError) throw cause;
     throw new N3xError(ERROR_CODES.invalid, `cannot read ${name}: ${reasonOf(cause)}`, { cause });
   }
-  await show(
-    context,
-    { file: name, ...reader.end(), records: reader.records, bytes },
-    'whole: every checksum is right',
-  );
+  await show(context, { file: name, ...reader.end(), records: reader.records, bytes }, 'complete: all checksums match');
 }

@@ -20,7 +20,7 @@ t.test('a plan is shown, and carried out unless it is dry', async (t) => {
   moves = [];
   t.equal(
     (await ctl('cluster', 'rebalance')).stdout,
-    'nothing to be gained: no VM would run better elsewhere (4 VMs weighed)\n',
+    'nothing to move: no VM would run better elsewhere (4 VMs considered)\n',
   );
   t.match(await ctl('cluster', 'rebalance', '--max', '65'), { code: 2 });
 });

@@ -40,7 +40,8 @@ export async function shutdown(
   const { cluster, hosts, local } = status;
   const names = ready.map(({ host }) => host.name);
   const unreachable = hosts.map(({ name }) => name).filter((name) => !names.includes(name));
-  if (unreachable.length > 0) context.warn([`these hosts are unreachable, and get no order: ${listed(unreachable)}`]);
+  if (unreachable.length > 0)
+    context.warn([`these hosts are unreachable, and will not be shut down: ${listed(unreachable)}`]);
   const frozen = await warnOfFrozen(context, status, ready);
   const warning = `This shuts down all guests of cluster ${cluster.name}, and powers off ${listed(names)}. n3x cannot power them on again.`;
   await agree(context, warning, cluster.name, options.yes === true);

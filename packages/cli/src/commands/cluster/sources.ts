@@ -31,7 +31,7 @@ export async function updateSources(
         before === undefined ? 'new' : before.atMs === now.atMs ? 'unchanged' : `was ${revisionText(before.pin)}`;
       return [printable(`${SOURCE_NAMES[role]}: ${pinText(now.pin)} (${change})`)];
     });
-    if (answer.changed) lines.push('VMs that exist keep their builds until: n3xctl vm update NAME --rebuild');
+    if (answer.changed) lines.push('Existing VMs keep their builds until: n3xctl vm update NAME --rebuild');
     return `${lines.join('\n')}\n`;
   };
   await context.show(answer, { names: [], text });

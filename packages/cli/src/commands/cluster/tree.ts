@@ -17,7 +17,7 @@ const SETTINGS = `Settings:
   outage-wait=DURATION      how long failovers wait if a large cluster loses most agents, up to 1h; 0 for not at all
   clock-error=PERCENT       how wrong the clocks of hosts may be, 0.1% to 20%
   fence-margin=DURATION     time to freeze VMs when a lease ends, 100ms to 10s
-  address=ADDRESS           address that always leads to a working host, or none`;
+  address=ADDRESS           virtual IP, which always leads to a working host, or none`;
 
 const TEST_FLAGS = ['host', 'pool', 'network', 'target', 'only', 'nixos', 'failover', 'withoutKvm'];
 
@@ -40,7 +40,7 @@ export function addCluster(program: Command, terminal: Terminal): void {
       'n3xctl cluster update-sources --nixpkgs github:NixOS/nixpkgs/nixos-unstable',
     ],
     notes:
-      'Without a flag, it takes nix.nixpkgs and nix.microvm of the host that answers.\nVMs that exist keep their builds until "n3xctl vm update NAME --rebuild".',
+      'Without a flag, it takes nix.nixpkgs and nix.microvm of the host that answers.\nExisting VMs keep their builds until "n3xctl vm update NAME --rebuild".',
     load: async () => (await import('./sources.ts')).updateSources,
   })
     .option('--nixpkgs <ref>', 'take nixpkgs from this flake reference')

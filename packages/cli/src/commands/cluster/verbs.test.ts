@@ -109,7 +109,7 @@ t.test('the cluster says how long a restart may take, and how its host reads', a
   let status = makeStatus();
   api.on('getCluster', () => status);
   const shown = async () => (await runCli(['cluster', 'status', '--socket', api.socket])).stdout;
-  t.match(await shown(), /Restarts: +n3xd may be away for \d+\w /);
+  t.match(await shown(), /Restarts: +n3xd may be down for \d+\w /);
   t.match(await shown(), /Reads: +.*majority/);
   const settings = { ...status.cluster.settings, restartLeaseSeconds: 0 };
   status = { ...status, cluster: { ...status.cluster, settings }, local: { ...status.local, reads: 'lease' } };

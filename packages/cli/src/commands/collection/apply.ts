@@ -155,7 +155,7 @@ export async function apply(context: Context, _args: readonly string[], options:
   for (const { plan, files } of parts) checkRefusals(plan, files);
   if ((options.plan ?? id) !== id) {
     const again = options.flake !== undefined && options.guests ? 'n3xctl diff --guests' : 'n3xctl diff';
-    const message = `plan ${options.plan} no longer holds, because the cluster, the files or the flags have changed: nothing was done. Run "${again}" again`;
+    const message = `plan ${options.plan} is no longer valid, because the cluster, the files or the flags have changed: nothing was done. Run "${again}" again`;
     throw new N3xError(ERROR_CODES.conflict, message);
   }
   if (options.yes !== true && options.plan === undefined)

@@ -42,7 +42,7 @@ export function addCollections(program: Command, terminal: Terminal): void {
   withFiles(
     add({
       name: 'apply',
-      description: 'bring the cluster to your files, completely or not at all',
+      description: 'reconcile the cluster with your files, completely or not at all',
       destructive: true,
       work: { until: 'the VMs are ready' },
       examples: ['n3xctl apply -f cluster/', 'n3xctl apply -f cluster/ --prune --yes --wait', 'n3xctl apply --flake .'],
@@ -55,7 +55,7 @@ export function addCollections(program: Command, terminal: Terminal): void {
         'file',
       ),
     )
-    .option('--plan <id>', 'refuse unless this plan of "n3xctl diff" still holds')
+    .option('--plan <id>', 'refuse unless this plan of "n3xctl diff" is still valid')
     .option('-y, --yes', 'do not ask before restarts and deletions');
   add({
     name: 'export',

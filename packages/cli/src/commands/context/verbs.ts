@@ -35,9 +35,9 @@ export function showChange(context: Context, file: ContextFile, name: string, do
 export function tellShadow(context: Context, name: string): void {
   const { env, cwd } = context.terminal;
   const variable = TARGET_VARIABLES.find((one) => env[one] && (one !== 'N3X_CONTEXT' || env[one] !== name));
-  if (variable !== undefined) context.tell(`${variable} comes before the current context: unset it`);
+  if (variable !== undefined) context.tell(`${variable} overrides the current context: unset it`);
   else if (!env.N3X_CONTEXT && chooseTarget({ env: {}, cwd }, {}).type === 'local') {
-    context.tell(`the n3xd on this machine comes first: use --context ${name}, or set N3X_CONTEXT`);
+    context.tell(`the n3xd on this machine takes precedence: use --context ${name}, or set N3X_CONTEXT`);
   }
 }
 

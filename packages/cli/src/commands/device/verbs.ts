@@ -35,7 +35,7 @@ export async function create(context: Context, [name = '']: readonly string[], f
   await context.show({ name, ...answer }, { names: [name], text });
   const flag = mapping.type === 'folder' ? `--share ${name}:/PATH` : `--device ${name}`;
   if (changed && !flags.dryRun)
-    context.tell(`give it to a VM with "n3xctl vm update VM ${flag}", and name its other ones again`);
+    context.tell(`give it to a VM with "n3xctl vm update VM ${flag}", and list its other devices too`);
 }
 
 /** `device list` and `device show DEVICE`. */

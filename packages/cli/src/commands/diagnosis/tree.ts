@@ -32,7 +32,7 @@ Its manifest.json says what is missing, and why. Read the files before you share
     load: async () => (await import('./support.ts')).support,
   })
     .argument('<file>', 'the archive to write')
-    .option('--anonymous', 'replace names, labels, addresses and flakes with stand-ins')
+    .option('--anonymous', 'replace names, labels, addresses and flakes with placeholders')
     .addOption(repeated('--logs <vm>', 'add the end of the console of this VM'))
     .option('--interval <duration>', 'time between the two readings of the metrics', '10s')
     .option('--force', 'replace the file if it exists')

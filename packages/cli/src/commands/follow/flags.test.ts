@@ -25,13 +25,13 @@ t.test('a window is read as people write it, and as `follow show` prints it', as
 
 t.test('a wrong window is refused with its wrong part', async (t) => {
   const cases = {
-    '': /"" is no window/,
-    Sun: /"Sun" is no window/,
-    'Sun 3-5': /is no window: write it like "Sun 03:00-05:00"/,
-    'Sun 3:00-5:00 pm': /is no window/,
+    '': /"" is not a valid window/,
+    Sun: /"Sun" is not a valid window/,
+    'Sun 3-5': /is not a valid window: write it like "Sun 03:00-05:00"/,
+    'Sun 3:00-5:00 pm': /is not a valid window/,
     'Son 03:00-05:00': /"Son" is not one of Mon, /,
     'Mon- 03:00-05:00': /"" is not one of Mon, /,
-    'Sun 03:00-25:00': /"25:00" is no time of the day/,
+    'Sun 03:00-25:00': /"25:00" is not a time of day/,
     'Sun 03:00-3:00': /opens and closes at 03:00: for whole days, write 00:00-24:00/,
   };
   for (const [text, message] of Object.entries(cases))

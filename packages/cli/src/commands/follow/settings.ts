@@ -68,7 +68,7 @@ function rollbackOf(value: string): Changes['rollback'] {
 
 function listOf(flag: string, values: readonly string[]): readonly string[] {
   if (!values.includes(NONE)) return values;
-  if (values.length > 1) throw new UsageError(`${flag}: "${NONE}" cannot stand beside other values`);
+  if (values.length > 1) throw new UsageError(`${flag}: "${NONE}" cannot be combined with other values`);
   return [];
 }
 

@@ -17,10 +17,13 @@ function withSettings(command: Command): Command {
     .option('--window <window>', 'when hosts may reboot and guests may restart, like "Sun 03:00-05:00"')
     .option('--time-zone <zone>', "the zone of --window (default: this machine's)")
     .option('--signers <file>', 'an allowed_signers file; one of its ssh keys must have signed the newest commit')
-    .option('--key <key-id>', 'a machine key whose rights it has (default: its own key, with the role admin)')
+    .option('--key <key-id>', 'the API key whose permissions it uses (default: its own key, with the role admin)')
     .option('--interval <duration>', 'time between two fetches (default: 1m)')
     .option('--step-timeout <duration>', 'time for the evaluation, and for each step of the guests (default: 1h)')
-    .option('--rollback <what>', 'what a failure takes back: only what has "failed" (default), or "all" of the commit')
+    .option(
+      '--rollback <what>',
+      'what to roll back after a failure: only what has "failed" (default), or "all" of the commit',
+    )
     .option('--take', 'take over objects that were made by hand or by another collection');
 }
 
@@ -63,7 +66,7 @@ export function addFollows(program: Command, terminal: Terminal): void {
       'n3xctl follow set infra --window none --take',
     ],
     notes: `Other settings stay, and so does the zone of the window. "none" turns off --window, --signers, --select, --health and --lock.
-A commit that was refused, or has not begun, is judged again.\n${WAIT_NOTE}`,
+A commit that was refused, or has not begun, is checked again.\n${WAIT_NOTE}`,
     load: async () => (await import('./verbs.ts')).set,
   })
     .argument(...FOLLOW)
@@ -76,9 +79,9 @@ A commit that was refused, or has not begun, is judged again.\n${WAIT_NOTE}`,
   for (const flag of ['window', 'signers', 'select', 'health', 'lock']) acceptFlag(set, `--no-${flag}`, flag, 'none');
   add({
     name: 'pause',
-    description: 'let no further commit, host or guest begin',
+    description: 'pause a follow: no further commit, host or guest is updated',
     examples: ['n3xctl follow pause infra'],
-    notes: 'Hosts and guests that have begun finish.',
+    notes: 'Updates that have already begun still finish.',
     load: async () => (await import('./verbs.ts')).pause,
   }).argument(...FOLLOW);
   add({

@@ -50,7 +50,7 @@ t.test('wrong input gets one line, and changes nothing', async (t) => {
     [`create infra --flake ${FLAKE}`, 4, /exists with other settings/],
     ['set', 2, /say what to change/],
     ['set --time-zone UTC', 2, /name that with --window/],
-    ['set --health none --health unit:sshd', 2, /"none" cannot stand beside/],
+    ['set --health none --health unit:sshd', 2, /"none" cannot be combined with/],
     ['approve --commit main', 2, /not the id of a commit/],
     ['approve --yes', 4, /no commit of follow infra waits for an approval/],
     ['show infr', 3, /follow infr does not exist/],
@@ -86,7 +86,7 @@ t.test('create sends only what was given, and set changes only that', async (t) 
   t.equal((await ctl('follow set shop --no-window --signers none --no-take --hosts --no-health --lock none')).code, 0);
   t.strictSame(settingsOf('shop'), { ...plain, rollout: { soakSeconds: 0, checks: [] } });
   await ctl('follow set shop --rollback all');
-  t.match((await ctl('follow show shop')).stdout, /\nA failure: +takes back all hosts and guests of the commit\n/);
+  t.match((await ctl('follow show shop')).stdout, /\nA failure: +rolls back all hosts and guests of the commit\n/);
   t.equal((await ctl('follow list -q')).stdout, 'infra\nshop\n');
   t.equal(
     (await runCli(['__complete', '--', '--socket', join(directory, 'n3xd.sock'), 'follow', 'show', 's'])).stdout,

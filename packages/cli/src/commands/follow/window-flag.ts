@@ -32,14 +32,14 @@ function daysOf(text: string): Window['days'] {
 function timeOf(text: string): string {
   const time = plainTime(text);
   if (windowSchema.shape.from.safeParse(time).success) return time;
-  throw new UsageError(`--window: "${text}" is no time of the day: write one from 00:00 to 23:59`);
+  throw new UsageError(`--window: "${text}" is not a time of day: write one from 00:00 to 23:59`);
 }
 
 /** Reads a window, with its zone only if the text names one. Throws `UsageError`. */
 export function parseWindow(text: string): Omit<Window, 'timeZone'> & { readonly timeZone?: string } {
   const [, days = '', first, last = '', timeZone] = FORM.exec(text.trim()) ?? [];
   if (first === undefined || /^[ap]m$/i.test(timeZone ?? ''))
-    throw new UsageError(`--window: "${text}" is no window: ${FORMS}`);
+    throw new UsageError(`--window: "${text}" is not a valid window: ${FORMS}`);
   const from = timeOf(first);
   const until = last === '24:00' ? '00:00' : timeOf(last);
   if (plainTime(last) === from)

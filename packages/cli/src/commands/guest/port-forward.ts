@@ -110,7 +110,7 @@ export async function portForward(
     ...options,
     ports: wanted.map(({ guestPort }) => guestPort),
     onRefused: (why) =>
-      note(`the guest's localhost took no connection (${why}): start the service, or try --via network`),
+      note(`the guest's localhost did not accept the connection (${why}): start the service, or try --via network`),
   });
   const chosen = Promise.withResolvers<void>();
   const failed = Promise.withResolvers<unknown>();

@@ -85,6 +85,6 @@ async function dial(path: string): Promise<Socket> {
     await once(socket, 'connect');
     return socket;
   } catch (cause) {
-    throw new N3xError(ERROR_CODES.unreachable, `ssh takes no connection (${codeOf(cause)})`, { cause });
+    throw new N3xError(ERROR_CODES.unreachable, `ssh does not accept the connection (${codeOf(cause)})`, { cause });
   }
 }

@@ -70,7 +70,7 @@ export function addLogins(add: AddVerb): void {
     .argument(...VM)
     .argument('<port...>', 'PORT, LOCAL:PORT, or :PORT for any free local port')
     .option('--address <ip>', 'local address to listen on', '127.0.0.1')
-    .addOption(new Option('--via <way>', 'way into the guest').choices(['auto', 'ssh', 'network']).default('auto'));
+    .addOption(new Option('--via <way>', 'how to reach the guest').choices(['auto', 'ssh', 'network']).default('auto'));
   for (const verb of [ssh, exec, copy, forward]) {
     verb
       .option('-u, --user <user>', 'user to log in as', 'root')

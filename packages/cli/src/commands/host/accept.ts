@@ -105,7 +105,7 @@ export async function accept(context: Context, [code = '']: readonly string[], f
 export async function reject(context: Context, [name = '']: readonly string[]): Promise<void> {
   context.refuseStale();
   if (!nameSchema.safeParse(name).success)
-    throw new UsageError(`"${name}" is no name: give the --name of the accept. A machine without one only waits`);
+    throw new UsageError(`"${name}" is not a host name: give the --name that you used with "n3xctl host accept"`);
   const answer = await context.call('rejectMachine', { params: { name } });
   const disks = answer.hasWritten
     ? 'Its installer had begun to write, so its named disks may be changed'

@@ -44,7 +44,7 @@ export function sshTarget(text: string): SshTarget {
   const [, user, name, address, port] =
     /^ssh:\/\/(?:(\w[\w.-]*)@)?(?:(\w[\w.-]*)|\[([\da-f:]+)\])(?::(\d{1,5}))?\/?$/i.exec(text) ?? [];
   const host = name ?? address;
-  if (host === undefined) throw new UsageError(`"${text}" is no machine: write it like ssh://root@oldbox`);
+  if (host === undefined) throw new UsageError(`"${text}" is not an ssh URL: write it like ssh://root@oldbox`);
   return { host, words: [...(user ? ['-l', user] : []), ...(port ? ['-p', port] : []), '--', host] };
 }
 

@@ -35,6 +35,6 @@ export async function list(
   flags: { readonly discovered?: true; readonly at?: string },
 ): Promise<void> {
   if (!flags.discovered) return await verbs.list(context, args, flags);
-  if (flags.at !== undefined) throw new UsageError('discovered machines have no past: leave out --at');
+  if (flags.at !== undefined) throw new UsageError('discovered machines have no history: leave out --at');
   await (await import('./discovered.ts')).listDiscovered(context);
 }

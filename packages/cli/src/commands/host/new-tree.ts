@@ -26,8 +26,8 @@ export function addNewMachines(add: AddVerb): void {
     .argument('[url]', 'a machine that runs another Linux, as ssh://root@MACHINE')
     .option(...FLAKE)
     .option('--installer <configuration>', 'the installer in nixosConfigurations', 'installer')
-    .option('--for <duration>', 'for how long after its build, 1s to 7d', '30m')
-    .option('--stop', 'end that time now')
+    .option('--for <duration>', 'how long to offer the installer after its build, 1s to 7d', '30m')
+    .option('--stop', 'stop offering the installer now')
     .option(...YES);
   add({
     name: 'accept',
@@ -49,7 +49,7 @@ Without --wipe, the disks must have the layout already, and keep their data.`,
     .option('--dry-run', 'check everything, and change nothing');
   add({
     name: 'reject',
-    description: 'take back the accept of a machine that has not joined',
+    description: 'undo "host accept" for a machine that has not joined',
     destructive: true,
     examples: ['n3xctl host reject n4'],
     load: async () => (await import('./accept.ts')).reject,

@@ -131,7 +131,11 @@ t.test('a host that has just died does not keep the others on', async (t) => {
   world.dead = ['n1', 'n2', 'n4'];
   t.match(await ctl('cluster shutdown --yes'), { stdout: /^$/, stderr: /no host was powered off: none of them/ });
   world.dead = ['n4'];
-  t.match(await ctl('cluster shutdown --yes'), { code: 0, stdout: /n1, n2 shut down/, stderr: /order: n3, n4\n$/ });
+  t.match(await ctl('cluster shutdown --yes'), {
+    code: 0,
+    stdout: /n1, n2 shut down/,
+    stderr: /will not be shut down: n3, n4\n$/,
+  });
   t.same(changes(), ['powerOffHost n2', 'powerOffHost n1']);
   api.on('listVms', () => {
     throw apiError(ERROR_CODES.refused, 'no list');

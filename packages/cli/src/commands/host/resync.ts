@@ -15,8 +15,9 @@ async function waitUntilAgreed(context: Context, name: string): Promise<void> {
       const { divergence, reachable } = await context.call('getHost', { deadline, params: { name } });
       if (divergence === undefined) return true;
       if (!reachable) why = 'it is unreachable';
-      else if (divergence.resync === undefined) why = 'it has a fresh state, which no comparison has confirmed';
-      else why = 'it has not stored a fresh state yet';
+      else if (divergence.resync === undefined)
+        why = 'it has a fresh copy of the state, which no comparison has confirmed yet';
+      else why = 'it has not stored a fresh copy of the state yet';
       return undefined;
     },
     onRetry: (text) => {
@@ -37,7 +38,7 @@ export async function resync(
   const show = (differs: boolean, text: string) =>
     context.show({ name, ...asked, differs }, { names: [name], text: () => `host ${name}: ${text}\n` });
   if (!asked.differs) return await show(false, 'its state is not known to differ, so nothing was done');
-  if (wait === false) return await show(true, 'asked to take a fresh state');
+  if (wait === false) return await show(true, 'asked to fetch a fresh copy of the state');
   context.tell('waiting for the transfer and the next comparison, which take about half a minute');
   await waitUntilAgreed(context, name);
   await show(false, 'its state agrees with the others again');

@@ -24,7 +24,7 @@ export interface ShapeFlags {
 /** Resolves with the profile that the host has then, or null. */
 function confirmed(context: Context, name: string, index: number): Promise<string | null> {
   const deadline = context.deadline(CONFIRM_MS);
-  const what = `host ${name} to confirm it (a bad link may keep it from that until its time is over)`;
+  const what = `host ${name} to confirm it (a bad link may prevent that until the shaping ends)`;
   const waitStatus = () => ({ what, show: `n3xctl host show ${name} --stale` });
   return pollWithProgress(context, deadline, waitStatus, async () => {
     const request = { deadline, params: { name }, signal: context.terminal.interrupted };
@@ -56,6 +56,7 @@ export async function shape(context: Context, [name = '', word]: readonly string
   const now = flags.wait ? await confirmed(context, name, answer.index) : profile;
   const unshaped = profile === null ? 'not shaped' : 'the shaping is over already';
   const outcome = now === null ? unshaped : `shaped as ${now} for ${span}`;
-  const text = () => `host ${name}: ${outcome}${flags.wait || !answer.changed ? '' : ', once it has followed'}\n`;
+  const text = () =>
+    `host ${name}: ${outcome}${flags.wait || !answer.changed ? '' : ', once the host has applied it'}\n`;
   await context.show(answer, { names: [name], text });
 }

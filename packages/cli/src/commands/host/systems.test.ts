@@ -38,7 +38,7 @@ t.test('generations are a table, also when the running system is none of them', 
   });
   t.equal((await ctl('generations', 'n1', '-q')).stdout, '41\n42\n');
   api.on('listGenerations', () => ({ host: 'n1', items: items.slice(1), running: OLD, booted: NEW }));
-  t.match((await ctl('generations', 'n1')).stdout, `\nn1 runs ${OLD.path}, which is no generation\n`);
+  t.match((await ctl('generations', 'n1')).stdout, `\nn1 runs ${OLD.path}, which is not a generation\n`);
 });
 
 t.test('a difference is shown with units, packages and the reason for a reboot', async (t) => {

@@ -148,17 +148,17 @@ function addMaintenance(add: AddVerb): void {
     aboutHosts: true,
     work: { until: 'the host has its new keys', waits: true },
     examples: ['n3xctl host rekey n1'],
-    notes: 'A host that is away does it when it returns. Consoles that lead through the host end.',
+    notes: 'An unreachable host does it when it returns. Console sessions through the host are closed.',
     load: async () => (await import('./rekey.ts')).rekey,
   }).argument(...HOST);
   add({
     name: 'resync',
-    description: 'give a host whose state differs a fresh one, while its VMs keep running',
+    description: "replace a host's state if it differs from the others; its VMs keep running",
     destructive: true,
     aboutHosts: true,
     work: { until: 'a comparison confirms the new state', waits: true },
     examples: ['n3xctl host resync n3', 'n3xctl host resync n2 --from n1'],
-    notes: 'Run it on another host. A host that is away takes the state when it returns.',
+    notes: 'Run it on another host. An unreachable host fetches the state when it returns.',
     load: async () => (await import('./resync.ts')).resync,
   })
     .argument(...HOST)

@@ -124,7 +124,7 @@ t.test('plans', async (t) => {
   });
   t.same((await plan(cards, '', { newMacs: true })).interfaces, [{ type: 'user' }, { type: 'user' }]);
 
-  t.match((await plan(`net0: virtio=${MAC}\nnet1: virtio=${MAC}`)).changed, [/net1 gets another MAC/]);
+  t.match((await plan(`net0: virtio=${MAC}\nnet1: virtio=${MAC}`)).changed, [/net1 cannot keep the MAC/]);
 
   t.hasStrict(await plan(LIBVIRT), {
     vcpu: 2,

@@ -119,7 +119,7 @@ function networkOf({ nics }: ForeignVm, { net, newMacs }: Choices, { problems, c
     const mac = plainMac(was.mac);
     const problem = macs.has(mac) ? 'another of its NICs has it' : macProblem(mac);
     macs.add(mac);
-    if (problem !== undefined) changed.push(`${was.key} gets another MAC than ${mac}: ${problem}`);
+    if (problem !== undefined) changed.push(`${was.key} cannot keep the MAC ${mac}: ${problem}`);
     return problem === undefined ? { ...one, mac } : one;
   });
   if (interfaces.length > INTERFACES_MAX)
@@ -180,7 +180,7 @@ export function planImport(
   if (vm.wasRunning)
     notes.push('the original was not shut down when this file was written: a copy of a disk in use is damaged');
   if (vm.tpm !== undefined)
-    notes.push('the TPM measures another firmware: have the recovery key of BitLocker or LUKS at hand');
+    notes.push('the TPM will measure a different firmware: have the recovery key of BitLocker or LUKS at hand');
   if (vm.hadCloudInit)
     changed.push(
       'cloud-init gets no data: create /etc/cloud/cloud-init.disabled in the original, or it may reset host keys and network',

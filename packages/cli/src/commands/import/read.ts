@@ -32,7 +32,7 @@ const UNPACKERS = [
 ] as const;
 /** Files that users may try, by their first bytes. */
 const OTHERS = [
-  ['VMA\0', 'it is a backup of Proxmox: unpack it with `vma extract`, and import its qemu-server.conf'],
+  ['VMA\0', 'it is a Proxmox backup: unpack it with `vma extract`, and import its qemu-server.conf'],
   ['QFI\xfb', 'it is a disk without a configuration: use `n3xctl image create`, and `n3xctl vm create --image`'],
   ['\xfd7zXZ', 'it is packed with xz: run `xz -dc FILE | n3xctl vm import -`'],
   ['BZh', 'it is packed with bzip2: run `bzip2 -dc FILE | n3xctl vm import -`'],

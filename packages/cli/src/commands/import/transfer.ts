@@ -126,7 +126,7 @@ function waitForVolumes(context: Context, { name, uid }: VmView): Promise<VmView
     if (vm.volumes?.every(({ created }) => created)) return vm;
     trouble =
       vm.phase === 'lost' || vm.hostName === null
-        ? 'its host is away'
+        ? 'its host is unreachable'
         : vm.phase === 'building'
           ? ''
           : vm.status.message;

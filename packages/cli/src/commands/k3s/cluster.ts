@@ -230,7 +230,7 @@ export class K3s {
 export function startingNodeText({ vm }: K3sNode): string {
   const text = `${vm.name} (${stateText(vm)})`;
   if (vm.status.reason === 'NoHostFits')
-    throw new CommandFailure(ERROR_CODES.refused, `${text} has no place: add a host`);
+    throw new CommandFailure(ERROR_CODES.refused, `${text} fits on no host: add a host`);
   if (vm.phase !== 'failed' && vm.power === 'running') return text;
   const hint = `see \`n3xctl vm show ${vm.name}\`, and then run this again. To create a cluster with other flags, first run \`n3xctl k3s delete\``;
   throw new CommandFailure(ERROR_CODES.driver, `${vm.name} does not run: ${stateText(vm)}`, { hint });

@@ -131,7 +131,7 @@ async function check(k3s: K3s, declared: Declaration[], exists: boolean): Promis
     const homeless = action === 'create' ? placements.find(({ host }) => host === null) : undefined;
     if (homeless === undefined) continue;
     const orShare = object.name === namesOf(name).set('server') ? '. Servers share a host only with --share-hosts' : '';
-    throw k3s.refusal(`nothing was created, because ${homeless.name} has no place: ${homeless.summary}${orShare}`);
+    throw k3s.refusal(`nothing was created, because ${homeless.name} fits on no host: ${homeless.summary}${orShare}`);
   }
 }
 

@@ -34,7 +34,7 @@ export async function remove(
   for (const set of sets) await context.call('deleteSet', { params: { name: set.name }, query: {} });
   const show = (text: string) => context.show({ name }, { names: [name], text: () => `k3s ${name}: ${text}\n` });
   if (flags.wait === false && sets.length > 0)
-    return await show('its VMs are going; then run this again for its network and tokens');
+    return await show('its VMs are being deleted; afterwards, run this again to delete its network and tokens');
   await k3s.until(async () => (await findSets()).map((set) => `set ${set.name} (${set.waitsFor})`)[0]);
   try {
     for (const secret of secrets) await context.call('deleteSecret', { params: { name: secret } });

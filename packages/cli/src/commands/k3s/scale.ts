@@ -30,7 +30,7 @@ async function needRoom(k3s: K3s, { name, template, replicas }: SetView, count: 
   const { items: hosts } = await k3s.context.call('listHosts');
   const isApart = template.placement.limits?.some(({ per, max }) => per === 'host' && max === 1);
   const why = isApart && hosts.length < count ? 'each needs its own host, so add hosts first' : homeless.summary;
-  throw k3s.refusal(`nothing was changed, because ${name} has no place for ${count} VMs: ${why}`);
+  throw k3s.refusal(`nothing was changed, because ${name} has no capacity for ${count} VMs: ${why}`);
 }
 
 /** Drains the nodes together, so that no pod moves twice. After a failure, all stay in service. */

@@ -6,14 +6,14 @@ import { repeated, verbsOf, YES } from '../../verbs/verb.ts';
 
 const READY = { until: 'all nodes are ready', waits: true } as const;
 const STEPS =
-  'This command takes the steps itself, through ssh, for up to 30m. After a break, run the same command again.';
+  'This command takes the steps itself, through ssh, for up to 30m. If it is interrupted, run the same command again.';
 
 /** Adds `k3s`. */
 export function addK3s(program: Command, terminal: Terminal): void {
-  const add = verbsOf(program.command('k3s').description('run clusters of k3s in VMs (experimental)'), terminal);
+  const add = verbsOf(program.command('k3s').description('run k3s clusters in VMs (experimental)'), terminal);
   const create = add({
     name: 'create',
-    description: 'create a cluster of k3s with its VMs, network and tokens',
+    description: 'create a k3s cluster with its VMs, network and tokens',
     work: READY,
     examples: ['n3xctl k3s create lab --servers 3 --agents 2 --version 1.35'],
     notes: STEPS,
@@ -33,7 +33,7 @@ export function addK3s(program: Command, terminal: Terminal): void {
     .option('--dry-run', 'print the objects, and create nothing');
   add({
     name: 'list',
-    description: 'list the clusters of k3s',
+    description: 'list the k3s clusters',
     examples: ['n3xctl k3s list'],
     load: async () => (await import('./status.ts')).list,
   });
@@ -52,7 +52,7 @@ export function addK3s(program: Command, terminal: Terminal): void {
   }).option('--server <url>', "URL of the API (default: the cluster's virtual IP, or else a server's address)");
   const scale = add({
     name: 'scale',
-    description: 'bring the servers or agents to another number, with a drain before each deletion',
+    description: 'scale the servers or agents, and drain each node before its deletion',
     destructive: true,
     work: READY,
     examples: ['n3xctl k3s scale lab --agents 4'],
@@ -74,7 +74,7 @@ export function addK3s(program: Command, terminal: Terminal): void {
   acceptFlag(upgrade, '--version <minor>', 'to');
   const repair = add({
     name: 'repair',
-    description: 'let nodes join again that have lost their data',
+    description: 'rejoin nodes that have lost their data',
     destructive: true,
     work: READY,
     examples: ['n3xctl k3s repair lab'],

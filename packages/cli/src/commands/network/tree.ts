@@ -83,11 +83,11 @@ export function addNetworks(program: Command, terminal: Terminal): void {
     .addOption(repeated('--remove-dns <address>', 'remove a name server').conflicts('dns'))
     .addOption(repeated('--exclude <range>', 'replace all excluded addresses, or none'))
     .addOption(repeated('--add-exclude <range>', 'exclude further addresses').conflicts('exclude'))
-    .addOption(repeated('--remove-exclude <range>', 'give an excluded range back').conflicts('exclude'))
+    .addOption(repeated('--remove-exclude <range>', 'stop excluding a range').conflicts('exclude'))
     .addOption(repeated('--allow <rule>', `replace ${ALLOW}`))
     .option('--vlan <number>', 'on a bridge: new VLAN, or none')
     .option('--trunk <vlans>', 'for a trunk: all its new VLANs, such as untagged,20,30-32')
-    .option('--force', 'with --allow: take rules that match no VM yet')
+    .option('--force', 'with --allow: accept rules that match no VM yet')
     .option(
       '--hold <duration>',
       'how long to reserve a released address; 0 reserves none, and frees all reserved ones',

@@ -24,7 +24,7 @@ export function addNotify(program: Command, terminal: Terminal): void {
     .allowExcessArguments()
     .option('--url-file <path>', 'file on the hosts with the URL of the webhook or topic')
     .option('--token-file <path>', 'file on the hosts with a bearer token')
-    .option('--ca-file <path>', "file on the hosts with the authority of the server's certificate")
+    .option('--ca-file <path>', 'file on the hosts with the CA certificate of the server')
     .addOption(repeated('--to <address>', 'recipient of the mail'))
     .option('--from <address>', 'sender of the mail')
     .option('--after <duration>', 'how long a warning must last before it is sent, 1s to 1h', '1m');

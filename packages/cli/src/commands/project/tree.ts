@@ -9,7 +9,7 @@ const PROJECT = ['<project>', 'name of the project'] as const;
 
 const SETTINGS = `Settings:
   vcpu=, memory=, disk=, vms=    quota: MAXIMUM, GUARANTEED.. or GUARANTEED..MAXIMUM
-  snapshots=                     most space that its snapshots may take, as in 100G
+  snapshots=                     maximum space for its snapshots, as in 100G
   strategy=                      how to choose hosts for its VMs: ${STRATEGIES.join(', ')}
   KEY-                           remove a setting`;
 

@@ -78,7 +78,7 @@ t.test('projects are made, changed and deleted', async (t) => {
     .on('deleteProject', () => ({ changed, index: 9 }));
   api.on('annotateProject', () => ({ changed, index: 9 }));
   const project = (...args: string[]) => runCli(['project', ...args, '--socket', api.socket]);
-  const use = 'vms 2 of 2 at most, vcpu 6 of 8 at most; 4 guaranteed, of which 3 run';
+  const use = 'vms 2 of 2 at most, vcpu 6 of 8 at most (4 guaranteed, 3 placed on hosts)';
   t.same(await project('create', 'shop', 'vcpu=4..8', 'vms=2'), {
     code: 0,
     stdout: `project shop: created (${use})\n`,
@@ -114,7 +114,7 @@ t.test('projects are shown in every form', async (t) => {
   t.match(JSON.parse((await project('list', '-o', 'json')).stdout), { items: [SHOP] });
   t.match(
     (await project('show', 'shop')).stdout,
-    /Vcpu: +6 of 8 at most; 4 guaranteed, of which 3 run\n[\s\S]*Annotation owner: +kim/,
+    /Vcpu: +6 of 8 at most \(4 guaranteed, 3 placed on hosts\)\n[\s\S]*Annotation owner: +kim/,
   );
   t.match((await project('show', 'shop', '-o', 'yaml')).stdout, /^name: shop$/m);
   t.match((await project('show', 'shop', '--stale')).stderr, /^stale: as of index 9/);

@@ -28,7 +28,7 @@ t.test('without a rollout, the last one with the host is meant', async (t) => {
   t.same(JSON.parse((await logs('n1')).stdout), { name: 'b', host: 'n1', lines: 1000, follow: false });
   t.match(JSON.parse((await logs('n2', '--lines', '5')).stdout), { name: 'a', host: 'n2', lines: 5 });
   t.match(JSON.parse((await logs('a', 'n1')).stdout), { name: 'a', host: 'n1' });
-  t.match(await logs('n3'), { code: 2, stderr: /^n3xctl: no rollout had host n3\nhint: / });
+  t.match(await logs('n3'), { code: 2, stderr: /^n3xctl: no rollout has included host n3\nhint: / });
   t.match(await logs('n1', '--lines', 'all'), { code: 2 });
 });
 

@@ -27,7 +27,7 @@ async function lastWith(context: Context, host: string): Promise<string> {
     const { hosts } = await context.call('getRollout', { ...read, params: { name } });
     if (hosts.some((one) => one.host === host)) return name;
   }
-  throw new UsageError(`no rollout had host ${host}`, '`n3xctl rollout list` lists the rollouts');
+  throw new UsageError(`no rollout has included host ${host}`, '`n3xctl rollout list` lists the rollouts');
 }
 
 /** `rollout logs [ROLLOUT] HOST`. */

@@ -9,7 +9,7 @@ const ROLLOUT = ['[rollout]', 'name of the rollout (default: the unfinished one)
 const OVER = { until: 'the rollout is over, or needs you' };
 
 export function addRollouts(program: Command, terminal: Terminal): void {
-  const noun = program.command('rollout').description('take hosts to new NixOS configurations, a few at a time');
+  const noun = program.command('rollout').description('roll out new NixOS configurations to hosts, a few at a time');
   const add = verbsOf(noun, terminal);
   withRules(
     add({
@@ -58,7 +58,7 @@ The options below belong to the plan: "n3xctl rollout start" uses them.`,
     name: 'logs',
     description: 'print what a rollout did on a host: the build, the switch, the checks, and a rollback',
     examples: ['n3xctl rollout logs n2 -f', 'n3xctl rollout logs r42 n2 --lines 50'],
-    notes: 'With -f it goes on while the host or its n3xd restarts, and ends when the host is through.',
+    notes: 'With -f it goes on while the host or its n3xd restarts, and ends when the host has finished.',
     load: async () => (await import('./logs.ts')).logs,
   })
     .argument('<rollout-or-host>', 'name of the host, or of the rollout (default: the last one with this host)')
@@ -67,7 +67,7 @@ The options below belong to the plan: "n3xctl rollout start" uses them.`,
     .option('--lines <n>', 'how many of the last lines to print', '1000');
   add({
     name: 'pause',
-    description: 'let no further host begin',
+    description: 'pause a rollout: no further host is updated',
     examples: ['n3xctl rollout pause'],
     notes: 'Hosts that are switching finish.',
     load: async () => (await import('./verbs.ts')).pause,
@@ -105,13 +105,16 @@ export function withHostRules(command: Command): Command {
   return command
     .addOption(repeated('--select <label>', 'only hosts with this label: KEY=VALUE'))
     .option('--canary <n>', 'how many hosts go first (default: 1 of 3 or more hosts)')
-    .option('--max-unavailable <hosts>', 'how many hosts may be away at the same time, like 2 or 25% (default: 1)')
+    .option(
+      '--max-unavailable <hosts>',
+      'how many hosts may be unavailable at the same time, like 2 or 25% (default: 1)',
+    )
     .option('--soak <duration>', 'how long an updated host must stay healthy before others follow (default: 30s)')
     .addOption(repeated('--health <check>', 'unit:NAME, http://HOST/PATH or command:PROGRAM [ARGUMENT...]'))
     .option('--host-timeout <duration>', 'a host that is not healthy after this time rolls back (default: 10m)')
     .option('--drain <duration>', 'how long VMs may take to leave a host that reboots; 0 keeps them (default: 10m)')
     .addOption(new Option('--offline <mode>', 'skip unreachable hosts, or wait for them').choices(OFFLINE_MODES))
-    .option('--lock <lock>', 'a host goes only while this lock has a free slot, and holds it until it is through')
+    .option('--lock <lock>', 'a host is updated only if this lock has a free slot, and holds it until it has finished')
     .option('--lock-slots <n>', 'how many slots the lock has (default: 1, or what it has if it is in use)');
 }
 

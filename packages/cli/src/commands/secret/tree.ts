@@ -86,7 +86,7 @@ export function addSecrets(program: Command, terminal: Terminal): void {
   add({
     name: 'deliver',
     description: 'choose the hosts that get a secret as a file in /run/n3x/secrets',
-    work: { until: 'these hosts have the file, and no others' },
+    work: { until: 'only these hosts have the file' },
     examples: ['n3xctl secret deliver vpn-key n1 n2', 'n3xctl secret deliver vpn-key --none'],
     load: async () => (await import('./verbs.ts')).deliver,
   })

@@ -26,7 +26,7 @@ export async function install(
 ): Promise<void> {
   const { env, cwd } = context.terminal;
   const mirror = options.directory ?? (env.HOME && join(env.HOME, '.terraform.d/plugins'));
-  if (!mirror) throw new UsageError('there is no place for the provider: set HOME, or name one with --directory');
+  if (!mirror) throw new UsageError('there is no directory for the provider: set HOME, or name one with --directory');
   const platform = `${process.platform}_${process.arch === 'x64' ? 'amd64' : process.arch}`;
   const path = resolve(cwd, mirror, SOURCE, VERSION, platform, 'terraform-provider-n3x');
   try {

@@ -82,7 +82,7 @@ async function send(context: Context, request: VmCreateRequest, options: VmCreat
         })
       : answer.vm;
   if (options.wait && options.start && options.image && !options.ready && vm.spec.readiness.type === 'process') {
-    const wayOut = `with qemu-guest-agent in it, \`n3xctl vm update ${name} --ready agent\` lets n3x tell`;
+    const wayOut = `if it has qemu-guest-agent, \`n3xctl vm update ${name} --ready agent\` lets n3x detect the end of the boot`;
     context.tell(`QEMU runs, but the guest may still be booting: ${wayOut}`);
   }
   const { changed, index, notes, noteCodes } = answer;

@@ -25,7 +25,10 @@ t.test('changes wait, are listed, and can be dropped one by one', async (t) => {
   for (const line of [/Pending:.*networks: adds user/, /ports: adds 443, adds 80/, /memory: \w+ -> 2G/])
     t.match(stdout, line);
   t.match((await ctl('export')).stdout, /memoryMib: 2048/);
-  t.match(await ctl('vm revert db memry'), { code: 2, stderr: /pending are networks, ports, vcpu, memory/ });
+  t.match(await ctl('vm revert db memry'), {
+    code: 2,
+    stderr: /the pending changes are networks, ports, vcpu, memory/,
+  });
   t.match(await ctl('vm revert db forward memory'), { code: 0, stderr: /change of ports, memory of db is dropped/ });
   t.same(db()?.pending?.fields, ['source.interfaces', 'vcpu']);
   t.match((await ctl('vm revert db')).stdout, /^vm db: reverted/);

@@ -14,6 +14,6 @@ export async function shape(
   const answer = await context.call('shapeVm', { params: { name }, body });
   const { hostName } = answer.vm;
   if (wait && hostName !== null) await waitForHosts(context, { kind: 'vm', object: name }, [hostName]);
-  const text = () => `vm ${name}: ${shapedText(answer.vm.shape) ?? 'follows its networks'}\n`;
+  const text = () => `vm ${name}: ${shapedText(answer.vm.shape) ?? 'shaped like its networks'}\n`;
   await context.show(answer, { names: [name], text });
 }

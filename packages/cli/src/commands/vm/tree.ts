@@ -234,7 +234,7 @@ the other labels. Such a pair also exists for --module and for each repeatable o
     load: async () => (await import('./shape.ts')).shape,
   })
     .argument(...VM)
-    .addArgument(shapeArgument('follows the network again'));
+    .addArgument(shapeArgument('uses the profile of the network again'));
   add({
     name: 'rollback',
     description: 'roll back to the last build that was ready, or to an older one',
@@ -297,7 +297,10 @@ function addNames(add: AddVerb): void {
     .addOption(new Option('--snapshot <snapshot>', 'copy the data of this snapshot').conflicts('quiesce'))
     .option('--host <host>', 'host of the clone (default: the same host, if the clone fits)')
     .addOption(
-      repeated('--net <interface>', 'interface of the clone, as in "vm create", in place of all of its source'),
+      repeated(
+        '--net <interface>',
+        'interface of the clone, as in "vm create", replacing all interfaces of its source',
+      ),
     )
     .option('--no-start', 'do not start the clone')
     .option(...QUIESCE)
@@ -308,12 +311,13 @@ function addNames(add: AddVerb): void {
     destructive: true,
     work: { until: 'the guest has booted again' },
     examples: ['n3xctl vm rename web2 test --wait'],
-    notes: 'It keeps its volumes, snapshots, backups, MACs, addresses and ports. Rules of its networks follow.',
+    notes:
+      'It keeps its volumes, snapshots, backups, MACs, addresses and ports. The rules of its networks get the new name.',
     load: async () => (await import('./clone.ts')).rename,
   })
     .argument(...VM)
     .argument('<new>', 'its new name')
-    .option('--force', 'rename it although a collection or a policy has its name')
+    .option('--force', 'rename it even if a collection or a policy refers to its name')
     .option(...dryRun);
 }
 
@@ -358,7 +362,7 @@ The old host must have lost its lease, or have been removed. Its volumes are kep
     load: async () => (await import('./failover.ts')).failover,
   })
     .argument(...VM)
-    .option('--accept-loss', 'continue without what was written after the replica')
+    .option('--accept-loss', 'accept the loss of all writes since the replica was made')
     .option('--to <host>', 'the new host (default: a host with the replica)');
   acceptFlag(failover, '-y, --yes', 'accept-loss');
 }
@@ -372,7 +376,7 @@ function addPlacement(add: AddVerb): void {
   })
     .argument(...VM_OR_SET)
     .addOption(
-      new Option('--as-of <time>', 'judge the hosts as they are now, or as they were when the host was chosen')
+      new Option('--as-of <time>', 'compare the hosts as they are now, or as they were when the host was chosen')
         .choices(EXPLAINED_AS_OF)
         .default('now'),
     );
@@ -396,7 +400,7 @@ function addPlacement(add: AddVerb): void {
     .option('--together', 'also move the VMs that this one must stay near (--near)')
     .option('--live', 'only live migration: refuse if the guest would have to stop')
     .addOption(new Option('--cold', 'offline migration: stop the guest first').conflicts(['live', 'bandwidth']))
-    .option('--bandwidth <size>', 'most bytes per second for a live migration, such as 100M')
+    .option('--bandwidth <size>', 'maximum bytes per second for a live migration, such as 100M')
     .addOption(
       new Option('--cancel', 'cancel a move; the VM stays on its host').conflicts([
         'to',

@@ -20,7 +20,7 @@ function adoptedText({ name, volumes = [], volumeTransfer, hostName }: VmView): 
       ? `vm ${name}: ${printable(declared.path)} ${verb} volume ${name}/${volume.name} (${formatMemory(volume.sizeMib)})\n`
       : [],
   );
-  return `${lines.join('')}the guest's start sets aside any original that was copied: see \`n3xctl host orphans ${hostName}\`\n`;
+  return `${lines.join('')}originals that were copied are set aside when the guest starts: see \`n3xctl host orphans ${hostName}\`\n`;
 }
 
 /** `volume adopt VM [PATH...]`. */

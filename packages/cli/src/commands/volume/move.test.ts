@@ -69,7 +69,7 @@ t.test('a move that came to nothing says why', async (t) => {
     stderr: 'n3xctl: volume v3-0 stays on n1: n2 cannot copy it: NoSpace: the disk is full\n',
   });
   api.on('getVolume', () => makeVolume());
-  t.match(await ctl('data', '--to', 'n2', '--wait'), { code: 7, stderr: /stays on n1: its move was taken back\n$/ });
+  t.match(await ctl('data', '--to', 'n2', '--wait'), { code: 7, stderr: /stays on n1: its move was cancelled\n$/ });
   api.on('moveVolume', () => {
     throw apiError(ERROR_CODES.refused, 'volume v3-0 cannot be moved to n2: n2 is cordoned');
   });

@@ -28,7 +28,7 @@ export function addSnapshots(volume: Command, terminal: Terminal): void {
     description: 'take a snapshot of a volume',
     work: SNAPSHOT_TAKEN,
     examples: ['n3xctl volume snapshot create web-data before-upgrade'],
-    notes: `A snapshot of a running VM has what a power cut would have left. "n3xctl volume pool list" shows where it is a full copy.
+    notes: `A snapshot of a running VM is crash-consistent, as after a power cut. "n3xctl volume pool list" shows where it is a full copy.
 "n3xctl vm snapshot" takes all volumes of a VM at one moment.`,
     load: async () => (await import('./snapshots.ts')).create,
   })

@@ -46,7 +46,7 @@ t.test('wrong input gets one line, and changes nothing', async (t) => {
     ['volume grow web-data large', /size: .*large/],
     ['volume set web-data keep=0', /keep: "0" does not work: it keeps nothing/],
     ['volume set web-data replicate=5', /replicate: "5" has no unit/],
-    ['volume set web-data replicate=1s', /the shortest time is 5s/],
+    ['volume set web-data replicate=1s', /the minimum is 5s/],
     ['volume set web-data replicas=9', /replicas: .*4/],
     ['volume set web-data snapshot=1h', /did you mean snapshots/],
     ['volume set web-data keep=1 keep=2', /given twice/],
@@ -54,7 +54,7 @@ t.test('wrong input gets one line, and changes nothing', async (t) => {
     ['vm rollback web old --to 3', /old names a snapshot/],
     ['vm rollback web --with-data --snapshot new', /snapshot new of VM web does not exist/],
     ['vm failover web', /no other host has a replica.*replicate=5m/],
-    ['vm create new --max-loss 5s', /the least is 15s/],
+    ['vm create new --max-loss 5s', /the minimum is 15s/],
     ['vm update web --max-loss 1m --failover stay', /cannot go with --failover stay/],
     ['volume grow web-data 1G --project shop', /volume web-data does not exist in project shop/],
   ] as const) {

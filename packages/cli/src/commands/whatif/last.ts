@@ -28,7 +28,7 @@ export async function last(context: Context, [name]: readonly string[]): Promise
       ERROR_CODES.notFound,
       `the events have no failure of ${name ?? 'a host'} with a forecast`,
       {
-        hint: 'it is recorded when a host with VMs is lost and they have settled',
+        hint: 'one is recorded after a host with VMs is lost, once its failovers have ended',
       },
     );
   }

@@ -50,7 +50,7 @@ export function addWhatif(program: Command, terminal: Terminal): void {
       'n3xctl whatif rollout with n3 lost',
       'n3xctl whatif rollout --flake github:me/infra --max-unavailable 2',
     ],
-    notes: `A file or the options of "rollout start" describe the rollout. Without both, the planned rollout is meant.
+    notes: `A file or the options of "rollout start" describe the rollout. With neither, it uses the planned rollout.
 The file has the body of POST /v1/rollouts as YAML or JSON, for example "flake: github:me/infra".`,
     load: async () => (await import('./verbs.ts')).rollout,
   })

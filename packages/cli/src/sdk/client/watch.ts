@@ -23,7 +23,7 @@ const PAUSE_MS = 300;
 export async function* readLines(body: IncomingMessage, silenceMs: number): AsyncGenerator<string> {
   let rest = '';
   body.setEncoding('utf8');
-  const quiet = setTimeout(() => body.destroy(new Error(`nothing came for ${silenceMs / 1000} s`)), silenceMs);
+  const quiet = setTimeout(() => body.destroy(new Error(`no data arrived for ${silenceMs / 1000} s`)), silenceMs);
   try {
     for await (const chunk of body) {
       quiet.refresh();

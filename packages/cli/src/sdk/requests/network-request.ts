@@ -195,12 +195,12 @@ export async function networkChanges(name: string, flags: NetworkFlags): Promise
   if (flags.mtu !== undefined) {
     const mtu = parseWholeNumber('--mtu', flags.mtu, ...MTU_RANGE);
     throw new UsageError(
-      `--mtu: guests learn it when they join a network, so ${sameNetworkAdvice(name, `--mtu ${mtu}`)}`,
+      `--mtu: guests get the MTU only when they join a network, so ${sameNetworkAdvice(name, `--mtu ${mtu}`)}`,
     );
   }
   const lasting = (['ipv4', 'ipv6', 'vxlan', 'bridge'] as const).find((flag) => flags[flag] !== undefined);
   if (lasting !== undefined)
-    throw new UsageError(`--${lasting}: that of ${name} cannot change: ${otherNetworkAdvice(name)}`);
+    throw new UsageError(`--${lasting}: this setting of ${name} cannot change: ${otherNetworkAdvice(name)}`);
   const gateways = replacement('--gateway', flags.gateway);
   const dns = replacement('--dns', flags.dns);
   const exclude = replacement('--exclude', flags.exclude);

@@ -38,7 +38,7 @@ function both(where: string, a: GuestSelector, b: GuestSelector): GuestSelector 
   const twice = Object.keys(b.labels ?? {}).find((key) => a.labels?.[key] !== undefined);
   if (twice !== undefined || (a.vm && b.vm) || (a.project && b.project)) {
     const what = twice ?? (b.vm ? 'vm' : 'project');
-    throw new UsageError(`${where}: ${what} is given twice, and no VM is both: make two rules`);
+    throw new UsageError(`${where}: ${what} is given twice, and no VM can match both: make two rules`);
   }
   return { ...a, ...b, ...(Object.keys(labels).length === 0 ? {} : { labels }) };
 }

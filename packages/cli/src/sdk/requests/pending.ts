@@ -70,7 +70,8 @@ export function revertedSpec(vm: Waiting, names: readonly string[]): VmSpec {
       throw new UsageError(
         `volume ${name} exists already: stop ${vm.name}, and run \`n3xctl volume detach ${vm.name}/${name}\``,
       );
-    const others = fields.length === 0 ? 'nothing is pending' : `pending are ${fields.map(fieldWord).join(', ')}`;
+    const others =
+      fields.length === 0 ? 'nothing is pending' : `the pending changes are ${fields.map(fieldWord).join(', ')}`;
     throw new UsageError(`${vm.name} has no pending change of ${name}: ${others}`);
   });
   return names.length === 0 || pending === undefined ? spec : withFieldsOf(spec, named, pending.spec);

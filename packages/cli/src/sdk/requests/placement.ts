@@ -68,6 +68,6 @@ export function parsePriority(flag: string, text: string): number {
 /** Reads the time of writes that a failover may lose, in seconds. */
 export function parseMaxLoss(flag: string, text: string): number {
   const seconds = /^0+[a-z]*$/.test(text) ? 0 : parseSeconds(flag, text);
-  if (seconds < 15) throw new UsageError(`${flag}: "${text}" is too short for replicas: the least is 15s`);
+  if (seconds < 15) throw new UsageError(`${flag}: "${text}" is too short for replicas: the minimum is 15s`);
   return seconds;
 }

@@ -10,7 +10,7 @@ function parseInterval(key: string, text: string): number {
   if (/^\d+$/.test(text)) throw new UsageError(`${key}: "${text}" has no unit: write for example ${text}m, or off`);
   const seconds = parseSeconds(key, text);
   if (seconds >= INTERVAL_MIN_SECONDS) return seconds;
-  throw new UsageError(`${key}: "${text}" is too often: the shortest time is ${INTERVAL_MIN_SECONDS}s`);
+  throw new UsageError(`${key}: "${text}" is too short: the minimum is ${INTERVAL_MIN_SECONDS}s`);
 }
 
 function parseKeep(text: string): ProtectionChanges {

@@ -51,7 +51,9 @@ function readDays(flag: string, text: string): number {
   const span = parseDurationMs(text);
   const days = span.ok ? span.ms / 86_400_000 : 0;
   if (Number.isInteger(days) && days >= 1 && days <= 366) return days;
-  throw new UsageError(`--${flag}: "${text}" is no number of days: write 1d to 366d, or turn it off with --no-${flag}`);
+  throw new UsageError(
+    `--${flag}: "${text}" is not a number of days: write 1d to 366d, or turn it off with --no-${flag}`,
+  );
 }
 
 /** The changes that these flags ask for. Throws `UsageError` that names the flag. */

@@ -66,7 +66,7 @@ function volumeInput(asked: AskedVolume, found: KnownVolumes): VolumeInput {
   if (known === undefined) return { ...asked, sizeMib: size };
   if (known.fsType === 'share')
     throw new UsageError(
-      `--volume: ${known.uid} holds a share, and is no disk: give it to a VM with \`n3xctl volume attach\``,
+      `--volume: ${known.uid} holds a share, and is not a disk: attach it to a VM with \`n3xctl volume attach\``,
     );
   return { ...asked, sizeMib: size, fsType: asked.fsType ?? known.fsType, from: known.uid };
 }

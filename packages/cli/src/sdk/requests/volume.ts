@@ -39,7 +39,7 @@ export function parseDisk(text: string): VolumeInput {
   const sizeMib = parseSize('--disk', text);
   if (sizeMib >= DISK_MIB_MIN) return { name: ROOT_VOLUME, sizeMib, mountPoint: DISK_MOUNT };
   const hint = /^\d+$/.test(text) ? `; a number without a unit counts MiB, so did you mean ${text}G?` : '';
-  throw new UsageError(`--disk: "${text}" is too small for a guest: the least is ${DISK_MIB_MIN}M${hint}`);
+  throw new UsageError(`--disk: "${text}" is too small for a guest: the minimum is ${DISK_MIB_MIN}M${hint}`);
 }
 
 /** Reads a mount point. Throws `UsageError`; `flag` is named in it. */

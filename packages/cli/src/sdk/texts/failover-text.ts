@@ -27,7 +27,7 @@ export function volumesWaitText({ spec, volumes = [], replicas, data, home, stat
 
 const WAIT_CAUSES = {
   lost: '',
-  heard: ', which is still heard',
+  heard: ', which is slow but still alive',
   outage: ', which may be booting after an outage',
 } as const;
 

@@ -25,7 +25,7 @@ export function signersText({ signers }: FollowDetail['settings']): string {
 
 /** What a failure takes back. */
 export function rollbackText({ rollback }: FollowDetail['settings']): string {
-  return rollback === 'failed' ? 'takes back only what has failed' : 'takes back all hosts and guests of the commit';
+  return rollback === 'failed' ? 'rolls back only what has failed' : 'rolls back all hosts and guests of the commit';
 }
 
 /** What a host has yet to do: `reboot`, or `switching (live)`. Empty if nothing. */

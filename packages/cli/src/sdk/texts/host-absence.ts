@@ -15,6 +15,6 @@ export function absenceText(host: HostView): string | undefined {
   const { name, trouble, overloaded, shutdownIndex, reachable, restarting } = host;
   if (trouble !== undefined) return `${name} ${TROUBLE_TEXT[overloaded ? 'load' : trouble]}`;
   if (shutdownIndex === undefined) return undefined;
-  if (!reachable) return `${name} was shut down in order, and is not back yet`;
+  if (!reachable) return `${name} was shut down cleanly, and is not back yet`;
   return `${name} is shutting down${restarting === undefined ? '' : ', and waits for its guests'}`;
 }

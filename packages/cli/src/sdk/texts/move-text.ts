@@ -16,7 +16,7 @@ export function arrivalOf({ arrival, assignment }: VmView): VmView['arrival'] {
 /** How that move has ended. */
 export function arrivalText(vm: VmView): string | undefined {
   const { state, pauseMs } = arrivalOf(vm) ?? {};
-  if (state === 'paused') return 'live; the guest is paused until its new host lets it go on';
+  if (state === 'paused') return 'live; the guest is paused until its new host resumes it';
   if (state === 'lost') return 'live, but its process ended on the new host';
   return state && `live${pauseMs === undefined ? '' : `, with a pause of ${pauseMs} ms`}`;
 }

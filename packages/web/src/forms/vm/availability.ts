@@ -32,7 +32,7 @@ export async function switchAvailability(shown: VmView, isWanted: boolean): Prom
           label: 'Maximum data loss',
           required: true,
           initial: '5m',
-          hint: 'A failover may lose the writes of this time. If the copy is older, the VM waits for you.',
+          hint: 'A failover may lose the writes of up to this much time. If the copy is older, the VM waits for you.',
         },
     ],
     steps: async ({ maxLoss }) => [updateStep(await subjectOf(shown), flagsFor(maxLoss))],

@@ -107,7 +107,7 @@ export const renameVm = ({ name, project }: VmView): Form => ({
   intro: 'A running guest restarts.',
   fields: () => [
     { ...NAME, label: 'New name' },
-    { name: 'force', label: 'Also if a collection or a policy has its name', type: 'check' },
+    { name: 'force', label: 'Even if a collection or a policy refers to its name', type: 'check' },
   ],
   steps: ({ name: to = 'NAME', ...values }) => {
     const force = checked(values.force);

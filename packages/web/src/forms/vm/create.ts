@@ -90,7 +90,7 @@ function guestFields(
       hint: 'One per line, like network=home or bridge:br0.',
     },
     ...(from === 'image'
-      ? passwordFields('Password of root', 'For its VNC console, through cloud-init.', Boolean(password))
+      ? passwordFields('Root password', 'For its VNC console, through cloud-init.', Boolean(password))
       : []),
     from !== 'iso' && { name: 'sshKey', label: 'Public ssh keys', type: 'lines', placeholder: 'ssh-ed25519 AAAA…' },
   ];

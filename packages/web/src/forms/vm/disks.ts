@@ -29,7 +29,7 @@ function mountField({ spec }: VmView, initial?: string): Field | false {
   const boot = bootOf(spec.source);
   const hint = boot
     ? 'Optional: n3x makes a file system, and cloud-init mounts it. Without it, the guest gets a blank disk.'
-    : 'Where the guest has it, like /data. With /, the guest keeps all its files there.';
+    : 'Where the guest mounts it, like /data. With /, the guest keeps all its files there.';
   return boot?.cloudInit !== false && { name: 'mount', label: 'Mount point', initial, hint };
 }
 

@@ -156,7 +156,13 @@ export async function editVm(vm: VmView): Promise<Form> {
       ? []
       : [{ name: 'rebuild', label: 'Build it again from the newest sources', type: 'check' } as const]),
     ...(whenField(vm)
-      ? [{ name: 'waits', label: 'Do not restart it: such changes wait for the next start', type: 'check' } as const]
+      ? [
+          {
+            name: 'waits',
+            label: 'Do not restart it: changes that need a restart wait for the next start',
+            type: 'check',
+          } as const,
+        ]
       : []),
     ...otherFields([...FIRST, ...ELSEWHERE, ...hardware, ...(hasFiles ? ['module'] : [])], guest, spec),
   ];

@@ -103,7 +103,12 @@ function resourceCard({ resource, series, present, pointedMs, point }: CardProps
     dim(title, pointed && ` at ${momentText(pointed.atMs, series.stepSeconds < 60)}`),
     box(
       'lines',
-      lead && box('line', box('', h('b', null, format(lead[0])), ' ', dim(lead[1])), dim('used now, says the guest')),
+      lead &&
+        box(
+          'line',
+          box('', h('b', null, format(lead[0])), ' ', dim(lead[1])),
+          dim('used now, as reported by the guest'),
+        ),
       figures,
     ),
     h(Chart, { curves, gaps: gapsOf(series), full, format, point }),

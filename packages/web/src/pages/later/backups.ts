@@ -138,7 +138,7 @@ function scheduleActions(schedule: ScheduleView, targets: readonly string[]): Vi
       names: [name],
       confirm: {
         verb: 'backup schedule delete',
-        effect: 'It backs up none of its VMs any more. Its backups stay.',
+        effect: 'The schedule no longer backs up its VMs. Its backups stay.',
         danger: true,
       },
       run: () => call('removeBackupSchedule', { params: { name } }),

@@ -7,5 +7,5 @@ import { card, fields, type View } from '../../parts/elements.ts';
 export function Guest({ guest }: { guest: GuestReport }): View {
   if (guest.problem?.code === 'NoPort') return null;
   const said = Object.fromEntries(reportFields(guest));
-  return card('What the guest says', null, fields({ ...said, 'SSH login': guest.login?.message }));
+  return card('Reported by the guest', null, fields({ ...said, 'SSH login': guest.login?.message }));
 }

@@ -101,7 +101,7 @@ function systemRows(vm: VmView, source: InlineSource): Row[] {
     isQemu &&
       row(
         'Disk settings',
-        diskCache === 'writeback' ? 'Cache of the host' : 'No cache',
+        diskCache === 'writeback' ? 'Host cache' : 'No cache',
         boot && `${boot.diskBus} bus`,
         diskMibPerSecond && `at most ${diskMibPerSecond} MiB/s`,
         diskIops && `at most ${diskIops} IOPS`,
@@ -128,7 +128,7 @@ function disks(vm: VmView, { volumes, boot, ...source }: InlineSource): View {
         `pool ${pool}${place ? ` on ${place.host}` : ''}`,
         disk.poolMove && `moves to the pool ${disk.poolMove.pool}`,
         disk.poolMoveFailure && `its last move failed: ${disk.poolMoveFailure.message}`,
-        keep && 'outlives the VM',
+        keep && 'kept when the VM is deleted',
         disk.protection?.backup === false && 'excluded from backups',
       ),
       [
@@ -265,7 +265,7 @@ function ofFlake(vm: VmView, { ref, attribute, networks = [] }: Exclude<VmView['
   return [
     notice(
       'quiet',
-      'Its flake decides about its hardware',
+      'Its flake defines its hardware',
       prose(
         `Change processors, memory, disks and network cards in \`${ref}#${attribute}\`. Then build it again under Edit.`,
       ),

@@ -42,7 +42,7 @@ function addresses({ vm, guest }: SummaryProps): View {
   const none = cards?.length === 0 ? 'no network' : hasOnlyNat ? 'none, behind NAT' : 'not known yet';
   return [
     shown.length === 0 ? box('', none) : shown.map((address) => box('', h('code', null, address))),
-    known.length === 0 && shown.length > 0 && remark('says the guest'),
+    known.length === 0 && shown.length > 0 && remark('reported by the guest'),
     ports.length > 0 && remark(`Ports${hostName ? ` of ${hostName}` : ''}: ${ports.map(unbroken).join(', ')}`),
     hasOnlyNat && ports.length === 0 && box('', tab(vm, 'hardware', 'Add a network or a port')),
   ];
@@ -108,7 +108,7 @@ function memory({ vm, guest }: SummaryProps): View {
   const { totalBytes, freeBytes } = guest.memory;
   return [
     meter(totalBytes - freeBytes, memoryMib * 2 ** 20, bytes),
-    remark(`${bytes(freeBytes)} free, says the guest`),
+    remark(`${bytes(freeBytes)} free, as reported by the guest`),
   ];
 }
 

@@ -129,7 +129,7 @@ function reasons(vm: VmView): View {
     ),
     phase === 'running' &&
       standby?.warning &&
-      notice('warn', 'No host is ready for its failover, so that would build it', standby.warning),
+      notice('warn', 'No standby host is ready, so a failover would have to build it first', standby.warning),
     replaced &&
       notice(
         'quiet',

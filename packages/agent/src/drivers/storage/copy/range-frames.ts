@@ -164,7 +164,7 @@ export function decodeRead(payload: Buffer, imageBytes: number): Block[] {
   for (let at = 1; at < payload.length; at += ENTRY_BYTES) {
     const range = { offset: payload.readUIntBE(at, 6), length: payload.readUInt32BE(at + 6) };
     bytes += range.length;
-    if (range.length > BLOCK_BYTES || bytes > READ_BYTES) throw new WireError('malformed', 'too much is asked for');
+    if (range.length > BLOCK_BYTES || bytes > READ_BYTES) throw new WireError('malformed', 'the request is too large');
     blocks.push(payload[at + 10] === 1 ? { ...range, digest: payload.subarray(at + 11, at + ENTRY_BYTES) } : range);
   }
   checkRanges(blocks, 0, imageBytes);

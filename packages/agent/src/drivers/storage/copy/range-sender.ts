@@ -57,7 +57,7 @@ export async function sendRanges(
   let sent = Promise.resolve();
   for (;;) {
     const question = await channel.next();
-    if (question === undefined) throw new Error('the reader has left');
+    if (question === undefined) throw new Error('the reader has disconnected');
     await sending.check(question[0] === KIND.close);
     if (question[0] === KIND.close) {
       await channel.during(Promise.resolve(sending.image.view?.confirm()));

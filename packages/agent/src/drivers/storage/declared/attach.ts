@@ -49,7 +49,7 @@ export async function shareProblem(layout: Layout, name: string): Promise<string
   for (const { place, mount } of await attachedShares(layout, name)) {
     if (mount === undefined) return `it runs without the volume of its share ${place}: restart the VM`;
     if (await hasFailed(mount))
-      return `its share ${place} takes no more writes: check that its pool has free space, and restart the VM`;
+      return `its share ${place} no longer accepts writes: check that its pool has free space, and restart the VM`;
   }
   return undefined;
 }

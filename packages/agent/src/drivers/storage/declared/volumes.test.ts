@@ -145,7 +145,7 @@ await t.test('a full pool is reported, and leaves no file with wrong content', a
   t.equal(await problem(), undefined);
   host.sh(`head -c 8M /dev/urandom >../new; sync -f persist; ${fill(`${host.pool}/..`)}`);
   host.sh('cp ../new persist/new; ! sync -f persist 2>/dev/null; ! touch persist/next 2>/dev/null');
-  t.match(await problem(), /share persist takes no more writes: check that its pool has free space/);
+  t.match(await problem(), /share persist no longer accepts writes: check that its pool has free space/);
   host.sh(`rm ${host.pool}/../filler`);
   await host.start([SHARE]);
   t.equal(await problem(), undefined);

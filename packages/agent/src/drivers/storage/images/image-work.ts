@@ -199,7 +199,7 @@ export async function fetchImage(
   if (!isRight) {
     await removeReceipt(directory);
     await driver.remove(directory);
-    const message = `its copy from host ${source.name} has another digest: check the disks of both hosts`;
+    const message = `its copy from host ${source.name} has a different digest: check the disks of both hosts`;
     throw new DriverFailure('ChecksumMismatch', message, true);
   }
   logReceived(journal, { image: id, from: source.name }, received, began);
@@ -222,7 +222,11 @@ export async function restoreImage(
     await driver.create(directory, storedBytes);
     await read({ path: await driver.open(directory), bytes: storedBytes, signal, onWritten });
     if ((await measure(place, bytes, signal)).digest !== digest)
-      throw new DriverFailure('ChecksumMismatch', 'its backup has another digest: run `n3xctl backup verify`', true);
+      throw new DriverFailure(
+        'ChecksumMismatch',
+        'its backup has a different digest: run `n3xctl backup verify`',
+        true,
+      );
   } catch (error) {
     await driver.remove(directory);
     throw error;

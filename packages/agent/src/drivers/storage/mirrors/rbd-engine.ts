@@ -50,7 +50,7 @@ export async function cephRoom(exec: Exec, access: CephAccess): Promise<{ sizeBy
   const stats = usageSchema.parse(JSON.parse(text)).pools.find(({ name }) => name === access.ceph_pool)?.stats;
   // The monitors list only the pools that a manager has told them about.
   if (stats === undefined)
-    throw new DriverFailure('PoolMissing', `Ceph has no pool ${access.ceph_pool}, or no manager that runs`, true);
+    throw new DriverFailure('PoolMissing', `Ceph has no pool ${access.ceph_pool}, or no running manager`, true);
   return { sizeBytes: stats.stored + stats.max_avail, freeBytes: stats.max_avail };
 }
 

@@ -68,7 +68,11 @@ export class PoolCopy {
     await target.claim({ ...source.stamp, imageBytes });
     await driver.create(directory, imageBytes);
     if ((await driver.size(directory))?.bytes !== imageBytes)
-      throw new DriverFailure('Unsupported', `pool ${pool} rounds the size of volume ${volume.name}`, false);
+      throw new DriverFailure(
+        'Unsupported',
+        `pool ${pool} cannot create volume ${volume.name} with its exact size`,
+        false,
+      );
     await store.openForRunner({ driver, directory, stamp: source.stamp });
     await store.lend(directory, volume.fsType);
     return new PoolCopy(store, order, source, target, destination);

@@ -17,7 +17,7 @@ t.test('a pool is known again, and nothing is made where its disk is not mounted
   await mkdir(pool.path);
   const missing = {
     reason: 'PoolMissing',
-    message: `the pool fast that this host has used is not there in ${pool.path}: mount its disk. If the disk was replaced permanently, delete ${own}/fast.json`,
+    message: `the pool fast that this host used before is missing from ${pool.path}: mount its disk. If the disk was replaced permanently, delete ${own}/fast.json`,
   };
   await t.rejects(new PoolMarks(own).check(pool), missing);
   const store = new VolumeStore({ pools: [pool], exec, own: async () => undefined, marks: new PoolMarks(own) });
@@ -39,7 +39,7 @@ t.test('no VM is made again where the disk with the directory of microVMs is not
   await Promise.all([marks.checkStateDirectory(path), marks.check(pool)]);
   await rename(path, `${path}.unmounted`);
   await mkdir(path);
-  const message = /^the directory of microVMs that this host has used is not there in .*: mount its disk/;
+  const message = /^the directory of microVMs that this host used before is missing from .*: mount its disk/;
   await t.rejects(new PoolMarks(own).checkStateDirectory(path), { reason: 'PoolMissing', message });
   await rm(path, { recursive: true });
   await rename(`${path}.unmounted`, path);
@@ -53,7 +53,10 @@ t.test('a disk of another host or pool is not this one, until somebody says so',
   await one.check(pool);
   await other.check(pool);
   await writeFile(join(pool.path, MARK_FILE), JSON.stringify({ format: 1, id: 'a'.repeat(32) }));
-  await t.rejects(one.check(pool), { reason: 'PoolMissing', message: /that this host has used is another one in/ });
+  await t.rejects(one.check(pool), {
+    reason: 'PoolMissing',
+    message: /that this host used before was replaced by another one in/,
+  });
   await rm(join(directory, 'one', 'slow.json'));
   await one.check(pool);
   await writeFile(join(pool.path, MARK_FILE), '{');

@@ -62,8 +62,8 @@ export class PoolMarks {
     if (known === undefined) return false;
     const found = await read(join(pool.path, MARK_FILE));
     if (found === known) return true;
-    const state = found === undefined ? 'is not there' : 'is another one';
-    const message = `${what} that this host has used ${state} in ${pool.path}: mount its disk. If the disk was replaced permanently, delete ${own}`;
+    const state = found === undefined ? 'is missing from' : 'was replaced by another one in';
+    const message = `${what} that this host used before ${state} ${pool.path}: mount its disk. If the disk was replaced permanently, delete ${own}`;
     throw new DriverFailure('PoolMissing', message, true);
   }
 

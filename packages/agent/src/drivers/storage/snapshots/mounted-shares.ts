@@ -10,7 +10,7 @@ import type { FoundVolume } from '../volumes/volume-store.ts';
 const FROZEN_MS_MAX = 100_000;
 
 function tooSlow(): DriverFailure {
-  const message = `a copy of its shares would hold up the guest's writes for more than ${FROZEN_MS_MAX / 1000} s: stop the VM first, or use a pool on XFS, btrfs, ZFS or LVM thin`;
+  const message = `a copy of its shares would block the guest's writes for more than ${FROZEN_MS_MAX / 1000} s: stop the VM first, or use a pool on XFS, btrfs, ZFS or LVM thin`;
   return new DriverFailure('Unsupported', message, false);
 }
 

@@ -270,7 +270,7 @@ async function findVolumes(store: VolumeStore, { volumes }: Take): Promise<Found
       throw new DriverFailure('VolumeMissing', `the volume ${volume.name} is not in the pool ${volume.pool}`, true);
     }
     if (found.epoch < volume.writer) {
-      const message = `the volume ${volume.name} on this host is older than its last writer: it is from an old disk or a copy`;
+      const message = `the volume ${volume.name} on this host is older than the last write to it: it is from an old disk or a copy`;
       throw new DriverFailure('VolumeStale', message, true);
     }
     all.push(found);

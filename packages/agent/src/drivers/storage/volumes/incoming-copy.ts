@@ -47,7 +47,11 @@ export async function createIncomingCopy(
   if (isCompared)
     await writeReceipt(directory, { format: 1, imageBytes, base: isBased ? base.ref : undefined, doneBytes: 0 });
   if ((await driver.size(directory))?.bytes !== imageBytes) {
-    throw new DriverFailure('Unsupported', `pool ${volume.pool} rounds the size of volume ${volume.name}`, false);
+    throw new DriverFailure(
+      'Unsupported',
+      `pool ${volume.pool} cannot create volume ${volume.name} with its exact size`,
+      false,
+    );
   }
   await store.openForRunner(image);
   return { volume, image, isCompared };

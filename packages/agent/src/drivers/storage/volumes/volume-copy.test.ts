@@ -195,7 +195,7 @@ t.test('the number of concurrent copies is limited', async (t) => {
   await until('they are served', () => held.every((duplex) => duplex.readableLength > 0));
   await t.rejects(copying.copy({ volume: { ...VOLUME, uid: 'v5-9' } }), {
     reason: 'CopyRefused',
-    message: 'host n1 refuses to send volume v5-9: it already sends 4 other volumes',
+    message: 'host n1 refuses to send volume v5-9: it is already sending 4 other volumes',
   });
   for (const duplex of held) duplex.destroy();
   await until('their places are free', () => copying.server.readers === 0);

@@ -111,7 +111,7 @@ export class VolumeServer {
 
   async #counted(what: 'volumes' | 'snapshots' | 'images', send: () => Promise<void>): Promise<void> {
     const maximum = MAX_READERS[what];
-    if (this.#readers[what] >= maximum) throw new Refusal(`it already sends ${maximum} other ${what}`, true);
+    if (this.#readers[what] >= maximum) throw new Refusal(`it is already sending ${maximum} other ${what}`, true);
     this.#readers[what] += 1;
     try {
       await send();
@@ -167,7 +167,7 @@ export class VolumeServer {
 
   async #allowedImage(readerId: NodeId, id: string): Promise<PooledImage> {
     const image = await this.#options.imageFor?.(readerId, id);
-    if (image === undefined) throw new Refusal(`host ${readerId} is not to get image ${id}`, true);
+    if (image === undefined) throw new Refusal(`host ${readerId} is not allowed to fetch image ${id}`, true);
     return image;
   }
 

@@ -134,7 +134,7 @@ export class InlineBuilder {
         // A module may agree with the true values and conflict with a placeholder. Else the VM's own error says more.
         const mayBeModule = error instanceof DriverFailure && error.reason === 'BuildFailed' && !error.retriable;
         if (!mayBeModule || inlineOf(vm).modules.length === 0) throw error;
-        return 'its modules do not work with a made-up VM';
+        return 'its modules cannot be evaluated with placeholder values';
       });
     if (typeof template === 'object') return await fill(key, template);
     await this.#note(vm.name, `this VM is evaluated on its own: ${template}`);

@@ -95,7 +95,10 @@ t.test('a module that reads or sets a value of its VM gets the true one', async 
   t.match(await script(await build(host, vm)), /is-db/, 'also from a flake');
 
   const repeating = await inlineVm('same', { modules: '{ networking.hostName = "same"; microvm.mem = 192; }' });
-  t.match((await build(host, repeating)).log, /evaluated on its own: its modules do not work with a made-up VM/);
+  t.match(
+    (await build(host, repeating)).log,
+    /evaluated on its own: its modules cannot be evaluated with placeholder values/,
+  );
 
   const forced = await build(
     host,

@@ -45,7 +45,7 @@ export class Peer {
     const timer = setInterval(() => {
       this.say({ word: 'beat' });
       this.#silentMs += BEAT_MS;
-      if (this.#silentMs > this.patienceMs) session.end(`nothing came from ${name} for ${this.patienceMs / 1000} s`);
+      if (this.#silentMs > this.patienceMs) session.end(`no data arrived from ${name} for ${this.patienceMs / 1000} s`);
     }, BEAT_MS);
     session.own(() => {
       clearInterval(timer);

@@ -45,7 +45,7 @@ function refuseSmallerCpu(own: Record<string, number>, theirs: Record<string, nu
 /** A cancelled migration forgets why the guest stood still before its last step. So it must not get that far. */
 async function refuseStandstill(qemu: Qmp, ...allowed: readonly string[]): Promise<void> {
   const state = await qemu.runState();
-  if (state !== 'running' && !allowed.includes(state)) throw new Error(`its guest does not execute (${state})`);
+  if (state !== 'running' && !allowed.includes(state)) throw new Error(`its guest is not running (${state})`);
 }
 
 /** Resolves when QEMU has paused the guest for the rest. */
@@ -68,7 +68,8 @@ async function sendMemory(sending: Sending, qemu: Qmp, disks: DiskSender): Promi
     if (reaches('pre-switchover')(migration)) return true;
     await refuseStandstill(qemu, 'io-error', 'finish-migrate');
     const nowMs = performance.now();
-    if (nowMs - sentAtMs > STUCK_MS) throw new Error(`${sending.order.to} takes no more memory`);
+    if (nowMs - sentAtMs > STUCK_MS)
+      throw new Error(`${sending.order.to} has stopped receiving the memory of the guest`);
     if (migration.ram === undefined || nowMs - polledAtMs < 500) return false;
     polledAtMs = nowMs;
     const { total, remaining, transferred } = migration.ram;
@@ -80,7 +81,7 @@ async function sendMemory(sending: Sending, qemu: Qmp, disks: DiskSender): Promi
     const downtimeMs = DOWNTIMES_MS[Math.floor(transferred / total)];
     if (downtimeMs === undefined) {
       throw new Error(
-        'the guest changes its memory faster than that is copied: try when it is quieter, or with more bandwidth',
+        'the guest changes its memory faster than it can be copied: try when it is quieter, or with more bandwidth',
       );
     }
     await qemu.execute('migrate-set-parameters', { 'downtime-limit': downtimeMs });
@@ -112,7 +113,7 @@ export async function send(sending: Sending): Promise<void> {
   peer.patienceMs = PATIENCE_MS.short;
   peer.say({ word: 'memory' });
   await sendMemory(sending, qemu, disks);
-  session.limit(PAUSE_MS, `the guest stood still for ${PAUSE_MS / 1000} s`);
+  session.limit(PAUSE_MS, `the guest was paused for ${PAUSE_MS / 1000} s`);
   await disks.finish();
   await qemu.execute('migrate-continue', { state: 'pre-switchover' });
   const { downtime: pausedMs = 0 } = await pollMigration(qemu, reaches('completed'), 5);

@@ -129,7 +129,7 @@ for (const [state, line] of [
     await source.ask('human-monitor-command', { 'command-line': line });
     while (JSON.stringify(await source.ask('query-status')).includes('"running":true'));
     gate.open();
-    t.equal(await sent, `its guest does not execute (${state})`);
+    t.equal(await sent, `its guest is not running (${state})`);
     await takeBack(source);
     t.has(await source.ask('query-status'), { status: state });
     t.same(await source.ask('query-block-jobs'), []);

@@ -87,7 +87,7 @@ export class Transfers {
       bootState = { ...(takesCpu ? bootState : { processor }), ...(processor === EMULATED && { memoryKib }) };
     }
     if (incoming !== undefined && bootState === undefined)
-      throw new DriverFailure('Unsupported', 'its runner cannot receive', false);
+      throw new DriverFailure('Unsupported', 'its runner cannot receive a live migration', false);
     if (incoming !== undefined) this.#begin(vm.name, vm.epoch, 'receiver');
     await noteLive(layout, vm.name, {
       bootState,

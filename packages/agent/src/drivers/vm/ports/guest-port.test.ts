@@ -81,7 +81,9 @@ t.test('nobody listens on the vsock', async (t) => {
   await listen(t, join(directory, 'notify.vsock'), (socket) => void socket.end());
   const runner = { hypervisor: 'firecracker', vsockCid: 42, interfaces: [], macs: [], pciDevices: [] };
   const given = context(directory, { kind: 'inline', hypervisor: 'firecracker' }, { runner });
-  await t.rejects(openGuestPort(given, 22), { message: /port 22 of VM web.*vsock: nobody listens in the guest/ });
+  await t.rejects(openGuestPort(given, 22), {
+    message: /port 22 of VM web.*vsock: nothing listens on it in the guest/,
+  });
 });
 
 t.test("the kernel's vsock, through socat", async (t) => {

@@ -141,7 +141,7 @@ async function throughMuxer(muxer: ProcessSocket, port: number): Promise<Duplex>
   const line = await firstLine(socket);
   if (/^OK \d+$/.test(line)) return socket;
   socket.destroy();
-  throw new Error(line === '' ? 'nobody listens in the guest' : `the hypervisor answered "${line}"`);
+  throw new Error(line === '' ? 'nothing listens on it in the guest' : `the hypervisor answered "${line}"`);
 }
 
 /** Reads up to the first newline and not a byte further. If the stream ends first, returns the unfinished line. */

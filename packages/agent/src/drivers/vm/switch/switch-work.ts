@@ -63,7 +63,7 @@ async function systemOf({ layout }: SwitchContext, { guest, record }: OpenSwitch
   // A process in the guest may still use any system since the boot. With a store disk, the guest has its own copies.
   const isNeeded = (other: string) => found.storeDisk === undefined || other === record.keptRunner;
   if (await protectRunner(layout, guest.name, record.runner, isNeeded)) return found;
-  throw new CannotSwitch(`its host keeps ${SWITCHED_MAX} systems for it since its boot`);
+  throw new CannotSwitch(`it has reached the limit of ${SWITCHED_MAX} in-place switches since its boot`);
 }
 
 async function sendSystem(context: SwitchContext, open: OpenSwitch, times: SwitchTimes, packing: Slots): Promise<void> {
@@ -83,7 +83,9 @@ async function sendSystem(context: SwitchContext, open: OpenSwitch, times: Switc
       const bytes = await sizeOf(paths, signal);
       if (bytes > room) {
         const sizes = `${roughSizeMib(Math.ceil(bytes / MIB))}, and ${roughSizeMib(Math.floor(room / MIB))} are left`;
-        throw new CannotSwitch(`its switches may use a tenth of its memory: the new store paths have ${sizes}`);
+        throw new CannotSwitch(
+          `in-place switches may use at most a tenth of its memory: the new store paths need ${sizes}`,
+        );
       }
       const sentBytes = await sendPaths(paths, (part) => side.send(part), signal);
       const counts = { paths: missing.length, closurePaths: closure.names.length, bytes, sentBytes };

@@ -122,10 +122,10 @@ const sameState = ofMember(({ state, cluster }) => {
   if (first !== undefined) {
     const { problem, remedy } = divergenceAdvice(first);
     const others = differing.filter((host) => host !== first).map(({ name }) => name);
-    return [bad(others.length === 0 ? problem : `${problem}; the comparison also names ${some(others)}`, remedy)];
+    return [bad(others.length === 0 ? problem : `${problem}; the state also differs on ${some(others)}`, remedy)];
   }
   const compares = state.hostCount > 1 && cluster.commandFormat >= COMPARED_SINCE;
-  return compares ? [ok('no host is known to have another state than the others')] : [];
+  return compares ? [ok('no host is known to have a state that differs from the others')] : [];
 });
 
 const frozen = ofMember(({ isFrozen }, { vms }) => {
@@ -147,7 +147,10 @@ const replicaWait = ofMember(({ state, cluster }) => {
   const seconds = cluster.settings.replicaWaitSeconds;
   if (seconds !== undefined) return [...found, ok(`a failover that loses writes waits ${seconds} s for the lost host`)];
   const command = `n3xctl cluster set replica-wait=${NEW_CLUSTER_SETTINGS.replicaWaitSeconds}s`;
-  return [...found, warn('a cable that is out for ten seconds costs VMs with --max-loss their last writes', command)];
+  return [
+    ...found,
+    warn('a network outage of ten seconds makes VMs with --max-loss fail over and lose their last writes', command),
+  ];
 });
 
 const writesLost = ofMember(({ state }) =>

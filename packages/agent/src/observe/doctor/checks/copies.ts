@@ -26,7 +26,7 @@ function copies(kind: CopyKind): Check {
       const copy = dataHostId(vm) === running?.local.hostId ? copiesOf(state, vm, Date.now())[kind] : undefined;
       if (copy?.problem !== undefined)
         return warn(`VM ${name}: ${copy.problem.message}`, `n3xctl vm show ${name}`, name);
-      return copy?.asked === undefined ? [] : ok(`the ${kind}s of this host's VMs are as recent as asked`);
+      return copy?.asked === undefined ? [] : ok(`the ${kind}s of this host's VMs are up to date`);
     });
   };
 }

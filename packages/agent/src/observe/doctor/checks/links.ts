@@ -142,7 +142,7 @@ const clone: Check = (survey) =>
   compared(survey, async (peers) => {
     const own = await marksOf(survey.subject);
     const { twins, suspects, peers: all } = await survey.peers();
-    const found = [ok(`this host is no copy of ${names(peers)}`), ...tooSlow(all, 'hello')];
+    const found = [ok(`this host is not a copy of ${names(peers)}`), ...tooSlow(all, 'hello')];
     for (const { host, port } of suspects.map(endpointOf))
       found.push(
         unknown(

@@ -23,7 +23,10 @@ async function forbidden(root: string, path: string): Promise<CheckResult> {
   if (gid === 0 || (mode & 0o020) === 0) return bad(`user ${username} may not open ${path}`, 'sudo n3xctl doctor');
   const group = await groupName(root, gid);
   return (await groupsOf(root, username)).has(gid)
-    ? bad(`user ${username} is in the group ${group}, but that counts only after a new login`, `newgrp ${word(group)}`)
+    ? bad(
+        `user ${username} is in the group ${group}, but that takes effect only after a new login`,
+        `newgrp ${word(group)}`,
+      )
     : bad(
         `only the group ${group} may open ${path}: join it, and log in again`,
         `sudo usermod -aG ${word(group)} ${word(username)}`,
@@ -92,7 +95,7 @@ const fence: Check = ({ host, subject }) => {
   const trial = host?.facts?.fence;
   if (trial === undefined) return [];
   if (trial.works) return [ok('the fencing watchdog works')];
-  const message = `host ${subject.config.name} gets no VMs that fail over, and thaws none: ${trial.message}`;
+  const message = `host ${subject.config.name} gets no VMs that may fail over, and cannot resume frozen ones: ${trial.message}`;
   return [bad(message, subject.config.fence.kernelWatchdog ? 'modprobe softdog' : 'systemctl restart n3xd')];
 };
 

@@ -24,7 +24,11 @@ function summaryOf(disks: readonly DiskState[]): string {
       const counts = record === undefined ? '' : countsText(record);
       return report.type === type ? name + (counts && ` (${counts}, none new for a week)`) : [];
     });
-  const groups = { healthy: names('health'), 'asleep, so not asked': names('asleep'), 'without SMART': names('none') };
+  const groups = {
+    healthy: names('health'),
+    'in standby, so not checked': names('asleep'),
+    'without SMART': names('none'),
+  };
   return Object.entries(groups)
     .flatMap(([title, all]) => (all.length === 0 ? [] : `${title}: ${some(all)}`))
     .join('; ');

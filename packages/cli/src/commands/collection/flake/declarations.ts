@@ -189,7 +189,7 @@ const READERS: Readonly<Record<DeclaredKind, Reader>> = {
   backuptarget: (_, { repository }, flags) => ({ repository, ...flags }),
   backupschedule: (_, { target }, flags) => {
     if (target === undefined)
-      throw new UsageError('--target is missing, and the collection has not exactly one backup target');
+      throw new UsageError('--target is missing, and the collection does not have exactly one backup target');
     return scheduleRequest({ timeZone: 'UTC', ...flags, at: String(flags['at']), keep: String(flags['keep']) });
   },
   image: (_, values) => imageOf(values),

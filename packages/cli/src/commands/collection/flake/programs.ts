@@ -120,7 +120,7 @@ export class Programs {
     }
     if (NO_MEMORY.test(stderr)) {
       const limit = this.#terminal.env['GC_MAXIMUM_HEAP_SIZE'] ?? HEAP_MAX;
-      throw wrongFlake(`${doing} needs more memory than its limit of ${limit}: look for a loop without an end`);
+      throw wrongFlake(`${doing} needs more memory than its limit of ${limit}: look for an infinite loop`);
     }
     if (
       /No space left on device|Disk quota exceeded|cannot connect to (?:socket|daemon)|daemon disconnected/.test(stderr)

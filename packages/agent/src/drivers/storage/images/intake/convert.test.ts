@@ -65,7 +65,7 @@ t.test('every format gives the same sparse disk', async (t) => {
 
 t.test('wrong files are refused', async (t) => {
   for (const [message, script] of [
-    ...Object.values(NAMING).map(([script]) => [/names another file/, script] as const),
+    ...Object.values(NAMING).map(([script]) => [/refers to another file/, script] as const),
     [/parent of a VMDK/, `${PARTS}; qemu-img create -f vmdk -F vmdk -b a.vmdk in`],
     [/one part of a VMDK/, `${to('vmdk -o subformat=twoGbMaxExtentSparse', 'a.vmdk')}; mv a-s001.vmdk in`],
     [/parent of a VHD/, `${to('vpc')}; ${patch(63, '\\4')}`],
@@ -76,14 +76,14 @@ t.test('wrong files are refused', async (t) => {
     [/is a link/, 'ln -s disk a.vmdk; tar -cf in a.vmdk'],
     [/is a link/, 'ln disk a.vmdk; tar -cf in disk a.vmdk'],
     [/2 disks/, `${PARTS}; cp a.vmdk b.vmdk; tar -cf in a.* b.*`],
-    [/no file with the name of a disk/, 'tar -cf in marker'],
+    [/no file that is named like a disk image/, 'tar -cf in marker'],
     [/descriptor/, `${NAMING.descriptor[0]}; mv in a.vmdk; tar -cf in a.vmdk`],
     [/a web page/, "echo '<!DOCTYPE html><p>Log in' >in"],
     [/is text/, 'seq 1000 | head -c 1024 >in'],
     [/empty/, ': >in'],
     [/empty/, ': | gzip >in'],
     [/zip/, `cp disk in; ${patch(0, 'PK\\3\\4')}`],
-    [/too many times/, 'gzip <disk | gzip | gzip | gzip >in'],
+    [/too many layers of compression/, 'gzip <disk | gzip | gzip | gzip >in'],
     [/riscv64/, `${table('gpt', 'U')}; ${loaders('RISCV64')}; ${esp('')}`],
   ] as const) {
     await fails(t, await prepared(t, script), { reason: 'ImageRefused', retriable: false, message }, script);

@@ -83,7 +83,8 @@ async function makeRaw(file: string, job: Conversion): Promise<Pick<Converted, '
   const layers: FileFormat[] = [];
   let format: FileFormat = job.format ?? (await withContent(file, formatOf));
   while (format === 'ova' || isPacking(format)) {
-    if (layers.push(format) > LAYERS_MAX) throw refused('the image is packed too many times: unpack it first');
+    if (layers.push(format) > LAYERS_MAX)
+      throw refused('the image has too many layers of compression: unpack it first');
     if (format === 'ova') await copySparse(file, next, job, await withContent(file, diskOfOva));
     else await unpack(format, file, next, job);
     await rename(next, file);

@@ -151,8 +151,8 @@ t.test('a final failure leaves no file', async (t) => {
   const cases: [RegExp, RequestListener, Partial<Download>?][] = [
     [/404 Not Found/, (_, response) => response.writeHead(404).end()],
     [/more than 10 times/, (_, response) => response.writeHead(302, { location: '/again' }).end()],
-    [/no http or https/, (_, response) => response.writeHead(302, { location: 'data:,x' }).end()],
-    [/no http or https/, serving(OLD), { url: 'disk.img' }],
+    [/not an http or https/, (_, response) => response.writeHead(302, { location: 'data:,x' }).end()],
+    [/not an http or https/, serving(OLD), { url: 'disk.img' }],
     [/has the sha256/, serving(OLD), { checksum: { sha256: hex(NEW) } }],
     [/has 300000 bytes/, serving(OLD), { limitBytes: PART }],
     [/has more than the limit/, (_, response) => response.write(OLD), { limitBytes: PART }],

@@ -34,7 +34,7 @@ export function webUrl(text: string, from?: URL): URL {
   const url = URL.canParse(text, from?.href) ? new URL(text, from) : undefined;
   if (url === undefined || !['http:', 'https:'].includes(url.protocol)) {
     const what = from === undefined ? 'the address' : `the redirect of ${from.host}`;
-    throw downloadFailed(`${what} is no http or https URL: check the URL, or upload the file`, false);
+    throw downloadFailed(`${what} is not an http or https URL: check the URL, or upload the file`, false);
   }
   if (from?.protocol === 'https:' && url.protocol === 'http:') {
     throw downloadFailed(`${from.host} redirects from https to plain http: use another URL, or upload the file`, false);

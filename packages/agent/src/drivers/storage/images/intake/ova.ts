@@ -32,7 +32,7 @@ function isDisk({ path, type, isFile }: TarEntry): boolean {
 }
 
 async function readExtension(read: Content['read'], entry: TarEntry, offset: number): Promise<TarExtension> {
-  if (entry.bytes > EXTENSION_BYTES_MAX) throw unusable('too long a header');
+  if (entry.bytes > EXTENSION_BYTES_MAX) throw unusable('a header that is too long');
   const extension = readTarExtension(entry, await read(offset, entry.bytes));
   if (extension.isSparse) throw unusable('a sparse file');
   return extension;
@@ -56,7 +56,7 @@ export async function diskOfOva({ read, size }: Content): Promise<ByteRange> {
     at = offset + entry.bytes + tarPadding(entry.bytes);
   }
   const [disk] = disks;
-  if (disk === undefined) throw unusable('no file with the name of a disk');
+  if (disk === undefined) throw unusable('no file that is named like a disk image');
   if (disks.length > 1) throw unusable(`${disks.length} disks`);
   return disk;
 }

@@ -21,7 +21,7 @@ export function damaged(sign: string): DriverFailure {
 
 /** `role` says what the other file is to the image. */
 export function namesOtherFile(role: string): DriverFailure {
-  return refused(`the image names another file (${role}): make one file of them with qemu-img convert, and add that`);
+  return refused(`the image refers to another file (${role}): merge them with qemu-img convert, and add the result`);
 }
 
 /** `bytes` is the size, if all of it is known. */

@@ -239,7 +239,7 @@ export class DevicePool implements PoolDriver {
       const rule = `the sizes of volumes in ${place} must be multiples of ${unit.bytes / MIB} MiB`;
       const next = (Math.ceil(bytes / unit.bytes) * unit.bytes) / MIB;
       const wayOut = `set ${next}M with n3xctl volume grow, or ${unit.wayOut}`;
-      throw new DriverFailure('Unsupported', `${rule}, and ${bytes / MIB} MiB is none: ${wayOut}`, true);
+      throw new DriverFailure('Unsupported', `${rule}, and ${bytes / MIB} MiB is not: ${wayOut}`, true);
     }
   }
 

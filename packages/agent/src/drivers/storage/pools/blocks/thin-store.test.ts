@@ -146,7 +146,7 @@ t.test('a size that LVM would round is refused', async (t) => {
   const { pool, empty } = await setUp(REPORT.replaceAll('"1048576"', '"4194304"'));
   await t.rejects(
     pool.create(empty, 10 * MIB),
-    /multiples of 4 MiB, and 10 MiB is none: set 12M .*vgchange -s 1m lab-vg/,
+    /multiples of 4 MiB, and 10 MiB is not: set 12M .*vgchange -s 1m lab-vg/,
   );
 });
 

@@ -62,7 +62,7 @@ export class ZfsStore implements DeviceStore {
     const values = (await this.#list('-o', STATE_COLUMNS)).trim().split('\t');
     const [type, used, free, mode, key, keyRoot, readOnly, canMount, mounted, mountPoint = ''] = values;
     if (type !== 'filesystem') {
-      throw new DriverFailure('PoolMissing', `${place} is a ${type}: name a file system of ZFS as dataset`, true);
+      throw new DriverFailure('PoolMissing', `${place} is a ${type}: set dataset to a ZFS file system`, true);
     }
     if (key === 'unavailable') {
       const message = `the key of the dataset ${place} is not loaded: run zfs load-key ${keyRoot}, and then zfs mount -a`;
