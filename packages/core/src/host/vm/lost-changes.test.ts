@@ -63,9 +63,9 @@ class Lab extends RecoveredCluster {
     const clocks = { nowMs: 0, bootMs: 0, wallMs: 0, lease: { nowMs: 0, untilMs: 1, problem: null } };
     const types = [1, 2].flatMap(() => {
       const rest = { inFlight: new Map(), networks: new Map(), backoff: new Backoff() };
-      const { actions, reports, back } = reconcile({ ...this.disks(...observed), ...rest, ...clocks });
+      const { actions, reports, dataFound } = reconcile({ ...this.disks(...observed), ...rest, ...clocks });
       if (reports.length > 0) this.must(this.apply({ type: 'vmReport', hostId: this.hostId, reports: [...reports] }));
-      for (const command of back) this.must(this.apply(command));
+      for (const command of dataFound) this.must(this.apply(command));
       return actions.map(({ type }) => type);
     });
     return [...new Set(types)];

@@ -236,7 +236,7 @@ t.test('reports are made once', (t) => {
   const host = new Host();
   host.run();
   host.settle();
-  const told = { reports: [], removed: [], built: [], back: [], ports: [], sources: [], live: [], confirmed: [] };
+  const told = { reports: [], removed: [], built: [], dataFound: [], ports: [], sources: [], live: [], confirmed: [] };
   const order = { startWaits: [], restarting: [], stopWaits: [] };
   t.same(host.look(), { ...told, ...order, actions: [], thaw: [], freezeWaits: [], unwanted: [] });
   t.end();
