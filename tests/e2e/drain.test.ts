@@ -83,7 +83,7 @@ await t.test('a drain goes on when the leader dies, and says what stays', async 
   const stuck = await n3.ctl(['host', 'drain', 'n1', '--parallel', '1', '--timeout', '110s'], { timeoutMs: MOVES_MS });
   t.equal(stuck.code, 7, stuck.stdout);
   t.match(stuck.stderr, /n3xctl: host n1 is not empty: .* 3 of 4 moved, 1 stuck\n/);
-  t.match(stuck.stderr, /pinned: is to stay on its host \(failover: stay\)\n/);
+  t.match(stuck.stderr, /pinned: must stay on its host \(failover: stay\)\n/);
   t.match((await n2.ctl(['host', 'list'])).stdout, /n1 +stuck 3\/4/);
   t.match((await n2.ctl(['host', 'show', 'n1'])).stdout, /Drain: +stuck, 3 of 4 moved, at most 1 at a time/);
   await runThere(n1, ['pinned']);

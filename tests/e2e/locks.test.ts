@@ -55,7 +55,7 @@ t.test('a lock on three hosts', { timeout: 400_000 }, async (t) => {
   t.equal(broken.code, 0, broken.stderr);
   t.match(await third, { code: 121, stderr: /lock deploy is not held by/ }, 'and its command was ended');
   const events = await two.ctl(['events', '--kind', 'lock', '--name', 'deploy']);
-  t.match(events.stdout, /LockBroken: the hold of \S+, token \d+, was broken: made room by hand/);
+  t.match(events.stdout, /LockBroken: the claim of \S+, token \d+, was broken: made room by hand/);
 
   const session = one.session([
     'lock',

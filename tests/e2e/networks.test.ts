@@ -38,7 +38,7 @@ async function inside(t: Test): Promise<void> {
   t.equal((await one.ctl(['network', 'create', 'lan', ...subnets])).stdout, 'network lan: created\n');
   t.equal((await two.ctl(['network', 'create', 'lan', ...subnets])).stdout, 'network lan: unchanged\n');
   const clash = await one.ctl(['network', 'create', 'wan', '--ipv4', '10.77.0.0/16']);
-  t.match(clash.stderr, /network wan cannot be created: network lan has addresses of it in 10\.77\.0\.0\/29/);
+  t.match(clash.stderr, /network wan cannot be created: network lan overlaps it in 10\.77\.0\.0\/29/);
 
   const create = (vm: string, net: string, ...flags: string[]) => {
     const guest = ['--memory', '128M', '--net', net, '--ready-timeout', '150s', ...flags];

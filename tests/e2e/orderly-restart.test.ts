@@ -51,7 +51,7 @@ await t.test('a VM runs on while n3xd of its host is away for longer than a leas
   const stoppedAt = performance.now();
   t.match(await n3.log(), /restart\.leaseHeld/);
   t.ok(await restarting());
-  await until('the host is not heard from', 60_000, async () => (await n1.vm('web')).phase === 'lost');
+  await until('the host is unreachable', 60_000, async () => (await n1.vm('web')).phase === 'lost');
   t.match(await n1.vm('web'), {
     hostName: 'n3',
     status: { reason: 'HostRestarting', message: /^host n3 is restarting n3xd/ },
@@ -80,7 +80,7 @@ await t.test('after that its lease is as short as ever', async (t) => {
 await t.test('a host whose n3xd does not come back loses its VMs once the longer lease has run out', async (t) => {
   t.match(await n1.ctl(['cluster', 'set', 'restart-lease=5s']), {
     code: 2,
-    stderr: /^n3xctl: a restart lease of 5 s is no longer than the 6 s that a lease lasts anyhow: raise restart-lease/,
+    stderr: /^n3xctl: a restart lease of 5 s is no longer than the 6 s of a normal lease: raise restart-lease/,
   });
   await n1.json(['cluster', 'set', 'restart-lease=15s']);
   await until('n3 is back', 60_000, async () => {
@@ -98,7 +98,7 @@ await t.test('a host whose n3xd does not come back loses its VMs once the longer
   t.not(moved, pid);
   t.ok(await isFrozen(pid), 'the watchdog has frozen it');
   const { stdout } = await n1.ctl(['events', '--kind', 'host', '--name', 'n3', '--lines', '50']);
-  t.match(stdout, /RestartOverdue: n3xd was to be back within 16 s/);
+  t.match(stdout, /RestartOverdue: n3xd was not back within 16 s/);
 });
 
 await t.test('without a quorum, n3xd still stops soon and reports the consequences', async (t) => {

@@ -140,7 +140,7 @@ await t.test('the guest goes back by itself when n3xd is killed halfway', async 
   await host.start();
   const after = await settled();
   t.same(await guestNow(after), { version: '3', boot });
-  t.match(await ok('vm history web'), /failed .*went back by its own timer/);
+  t.match(await ok('vm history web'), /failed .*rolled back by itself/);
   t.ok(await echoes('d'));
   await ok('vm update web --ready-timeout 5m --host-loss-grace default');
 });

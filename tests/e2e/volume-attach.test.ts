@@ -74,7 +74,7 @@ t.test('a new volume of an existing VM is mounted at its next start', async (t) 
   t.match(await console('db'), /mounted \/logs .* boot 1 of this volume/);
   t.match(await first.ctl(['vm', 'rollback', 'db']), {
     code: 7,
-    stderr: /the volumes of db are not changed with its spec, .*`n3xctl volume attach\|detach\|create`/,
+    stderr: /the volumes of db cannot change through its spec, .*`n3xctl volume attach\|detach\|create`/,
   });
 });
 

@@ -200,9 +200,9 @@ await t.test('tokens that admit nobody', async (t) => {
   for (const [what, token, code, line] of [
     ['used', usedToken, 7, /token \w+ was used by n2: make another with `n3xctl token create`/],
     ['expired', expired.token, 7, /token \w+ has expired: make another/],
-    ['revoked', revoked.token, 7, /is not one of this cluster, or was revoked: make another/],
-    ['forged', forged, 7, /is not one of this cluster/],
-    ['unknown', unknown, 7, /is not one of this cluster/],
+    ['revoked', revoked.token, 7, /is from another cluster, or was revoked: make another/],
+    ['forged', forged, 7, /is from another cluster/],
+    ['unknown', unknown, 7, /is from another cluster/],
     ['mistyped', mistyped, 2, /typo or is cut short: paste it whole/],
     ['cut short', good.token.slice(0, -5), 2, /paste it whole/],
     ['no token', 'secret', 2, /a join token starts with "n3x1\."/],

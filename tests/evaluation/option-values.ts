@@ -152,7 +152,7 @@ const REFUSED: readonly (readonly [lines: string, error: RegExp])[] = [
   [schedule('at = "25:00"; keep = 3;'), /`at`: "25:00" is no time of the day/],
   [schedule('at = "02:00"; keep.days = 3;'), /keep.*days/],
   [schedule('at = "02:00"; pruneOpts = [ "--keep-daily 7" ]; keep = 3;'), /pruneOpts' .* use `keep'/],
-  [schedule('at = "02:00"; keep = 3; timeZone = "Europe/Berln";'), /Europe\/Berln is no time zone/],
+  [schedule('at = "02:00"; keep = 3; timeZone = "Europe/Berln";'), /Europe\/Berln is not a time zone/],
 ];
 
 /** What the check of a flake with this collection reads. */

@@ -69,7 +69,7 @@ t.test('a running VM is backed up, and the second backup reads only the changes'
   await ok(third, 'backup restore db --as copy --no-start');
   await must('cmp', [await imageOf('db.raw'), await imageOf('copy.raw')]);
   t.match(await ok(first, 'vm list -o wide'), /BACKUP/);
-  t.match(await ok(first, 'backup verify db'), /the repository is sound/);
+  t.match(await ok(first, 'backup verify db'), /the repository is intact/);
   await ok(first, 'vm delete copy --wait');
 });
 

@@ -44,7 +44,7 @@ await t.test('the tree is as in the guest, after a power cut', async (t) => {
 await t.test('wrong input gets one line, and leaves nothing', async (t) => {
   for (const [words, line] of [
     ['/etc/nope', /has no \/etc\/nope: list the directory/],
-    ['etc', /give a whole path/],
+    ['etc', /give an absolute path/],
     [`/${'\x01'.repeat(3000)}`, /has no \//],
     ['/etc/dead', /is a link to \/nowhere/],
     ['/etc/www/index', /data:5 is encrypted/],

@@ -166,7 +166,7 @@ t.test('VMs on an unreachable host wait for their grace, unless the host is said
   t.match((await evacuate(true)).at('error'), { code: 'N3X_REFUSED', message: /is not off/ });
   cluster.apply({ type: 'hostReachable', hostId: 2, reachable: false });
   await evacuate(false);
-  t.match(await progress(), { state: 'waiting', inGrace: true, text: /grace of 300 s.*--host-is-off/ });
+  t.match(await progress(), { state: 'waiting', inGrace: true, text: /grace period of 300 s.*--host-is-off/ });
   await evacuate(true);
   t.match(await progress(), { state: 'waiting', inGrace: undefined, text: /once the lease of n2 has expired/ });
 });

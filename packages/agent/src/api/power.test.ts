@@ -71,7 +71,7 @@ t.test('a host is not rebooted during its turn in a rollout', async (t) => {
   const report = { type: 'built', ...systems, way: 'live', changes: '', unchanged: false } as const;
   must({ type: 'rolloutReport', ...about, hostId: 2, report });
   must({ type: 'rolloutControl', ...about, step: { type: 'begin', hostId: 2, lost: [] } });
-  t.match(await post('hosts/n2/reboot'), refused(/^n2 has its turn in rollout r1/));
+  t.match(await post('hosts/n2/reboot'), refused(/^n2 is being updated by rollout r1/));
   t.same(systemd.orders, []);
 });
 

@@ -136,7 +136,7 @@ t.test('wrong requests change nothing', async (t) => {
   const refusals: readonly (readonly [body: object, status: number, message: RegExp])[] = [
     [{ hosts: ['n11'] }, 404, /^host n11 does not exist: .*did you mean n1\?$/],
     [{ hosts: undefined, select: { role: 'edge' } }, 404, /^no host has the labels role=edge/],
-    [{ hosts: ['debian'] }, 422, /^debian: no NixOS whose system/],
+    [{ hosts: ['debian'] }, 422, /^debian: n3xd found no NixOS system/],
     [{ flake: undefined }, 400, /^the rollout needs a flake/],
     [{ maxUnavailable: 0 }, 400, /^maxUnavailable: /],
     [{ maxUnavailable: '0%' }, 400, /^maxUnavailable: /],

@@ -305,7 +305,7 @@ function allVolumesNeeds(state: ClusterState, action: string, vm: string): Need[
 /** An action on the places `from` to `to` of a set, without `to`. */
 function onMembers(action: string, set: string, from: number, to: number): Need[] {
   const names = Array.from({ length: Math.max(0, to - from) }, (_, at) => memberName(set, from + at));
-  return names.map((name) => onVm(action, name, `The set ${set} would do that for you`));
+  return names.map((name) => onVm(action, name, `The set ${set} would do this on your behalf`));
 }
 
 /** A new member starts with the last good template, and then gets the current one. */
@@ -322,7 +322,7 @@ function maintenanceNeeds(state: ClusterState, name: string, settings: ScheduleS
   const { verifyDays, testDays, select } = settings;
   const old = state.table('backupschedule').get(name)?.settings;
   const project = projectOf(name);
-  const because = 'The schedule would do that for you';
+  const because = 'The schedule would do this on your behalf';
   const known = old !== undefined && old.verifyDays === verifyDays ? targetsOf(old) : [];
   const targets = verifyDays === undefined ? [] : targetsOf(settings).filter((one) => !known.includes(one));
   const needs: Need[] = targets.map((one) => ({ action: 'backuptarget.verify', name: one, because }));
@@ -368,7 +368,7 @@ function indirectNeeds(state: ClusterState, command: Command): Need[] {
       const need = {
         action: 'backup.delete',
         project: projectOf(command.name),
-        because: 'The schedule would keep fewer',
+        because: 'The schedule would keep fewer backups',
       };
       if (schedule === undefined) return [];
       const needs = maintenanceNeeds(state, command.name, changedSettings(schedule.settings, command.changes));

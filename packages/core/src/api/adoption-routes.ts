@@ -193,7 +193,7 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
     method: 'POST',
     path: '/v1/vms/:name/release',
     tag: 'vms',
-    summary: 'Hand a VM back to its host, still running',
+    summary: 'Stop managing a VM, and leave it running on its host',
     description:
       'n3x forgets the VM. Its process and files stay on the host as a plain microvm.nix microVM. ' +
       'Volumes for its own images and shares go back into its directory first, which restarts the guest. If that takes long, the error has `isTransferring`: repeat the request.',

@@ -55,7 +55,7 @@ const placeSchema = sourceSchema.extend({
   path: z
     .string()
     .max(4096)
-    .refine((path) => path.startsWith('/') && !path.includes('\0'), 'give a whole path, like /etc/hosts')
+    .refine((path) => path.startsWith('/') && !path.includes('\0'), 'give an absolute path, like /etc/hosts')
     .default('/'),
 });
 

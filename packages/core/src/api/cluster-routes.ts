@@ -66,7 +66,7 @@ export const CLUSTER_ROUTES = routeTable('cluster', {
     method: 'POST',
     path: '/v1/cluster/restore',
     summary: 'Restore the state of a lost cluster from a repository, with this host as its only member',
-    description: 'The VMs then wait for their data, which restores in place give them. It can be repeated.',
+    description: 'The VMs then wait until their data is restored in place. The request can be repeated.',
     access: { action: 'govern', resource: 'cluster', verb: 'restore' },
     body: clusterRestoreRequestSchema,
     answer: { type: 'json', schema: clusterRestoreViewSchema },

@@ -137,7 +137,7 @@ export const COLLECTION_ROUTES = routeTable('collections', {
   planCollection: {
     method: 'POST',
     path: '/v1/collections/:name/plan',
-    summary: 'Show what it takes to bring a collection to these objects',
+    summary: 'Show the changes that would make a collection match these objects',
     description: 'Changes nothing. The caller must be allowed to read each object.',
     changes: false,
     access: { action: 'read', resource: 'vm', verb: 'plan' },
@@ -149,7 +149,7 @@ export const COLLECTION_ROUTES = routeTable('collections', {
   applyCollection: {
     method: 'POST',
     path: '/v1/collections/:name/apply',
-    summary: 'Bring a collection to these objects, completely or not at all',
+    summary: 'Make a collection match these objects, atomically',
     description:
       'With `plan`, the answer is a conflict unless that plan still holds. Each change needs the same permission as by hand.',
     access: { action: 'write', resource: 'vm', verb: 'apply' },

@@ -90,11 +90,11 @@ export const mapRequestSchema = z
   .refine(({ pci, usb, folder }) => [pci, usb, folder].filter(Boolean).length === 1, 'name one of pci, usb and folder')
   .refine(({ pci, rom }) => rom === undefined || pci !== undefined, {
     path: ['rom'],
-    message: 'a ROM goes with a PCI device',
+    message: 'only a PCI device can have a ROM',
   })
   .refine(({ usb, serial }) => serial === undefined || usb?.includes(':'), {
     path: ['serial'],
-    message: 'a serial number goes with the id of a USB device',
+    message: 'a serial number needs the id of a USB device',
   });
 /** Names hardware or a folder of a host. */
 export type MapRequest = z.infer<typeof mapRequestSchema>;
@@ -138,7 +138,7 @@ export const DEVICE_ROUTES = routeTable('devices', {
     method: 'PUT',
     path: '/v1/devices/:name/hosts/:host',
     summary: 'Create a device, or map it on one more host',
-    description: 'That host looks the hardware or the folder up, and refuses what it needs itself.',
+    description: 'That host checks the hardware or the folder, and refuses one that the host itself needs.',
     access: { action: 'govern', resource: 'device', verb: 'create' },
     dryRun: true,
     params: params.extend({ host: nameSchema }),

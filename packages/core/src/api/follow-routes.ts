@@ -139,7 +139,7 @@ export const FOLLOW_ROUTES = routeTable('follows', {
     ...change,
     path: '/v1/follows/:name/settings',
     summary: 'Change some settings of a follow',
-    description: 'A commit that was refused, or has not begun, is judged again by the new settings.',
+    description: 'A commit that was refused, or has not begun, is checked again with the new settings.',
     access: { action: 'govern', resource: 'follow', verb: 'set' },
     body: followChangesSchema.extend({ key }),
   },
@@ -155,7 +155,7 @@ export const FOLLOW_ROUTES = routeTable('follows', {
     ...change,
     path: '/v1/follows/:name/pause',
     summary: 'Pause a follow',
-    description: 'No further commit, host or guest begins. Those that have begun finish.',
+    description: 'No further commit is deployed, and no further host or guest is updated. Updates in progress finish.',
     access: steer,
   },
   resumeFollow: {

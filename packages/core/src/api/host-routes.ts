@@ -80,7 +80,7 @@ export const HOST_ROUTES = routeTable('hosts', {
   resyncHost: {
     method: 'POST',
     path: '/v1/hosts/:name/resync',
-    summary: 'Give a host whose state differs a fresh one',
+    summary: 'Replace the diverged cluster state of a host with a fresh copy',
     description:
       'Answers without waiting. It is done when the host has no `divergence`. Without a majority, `from` must name ' +
       'the server to trust. Nothing is done unless `differs` is true.',

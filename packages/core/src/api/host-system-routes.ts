@@ -119,7 +119,7 @@ export const HOST_SYSTEM_ROUTES = routeTable('hosts', {
   getHostDrift: {
     method: 'GET',
     path: '/v1/hosts/:name/drift',
-    summary: 'Find out whether a host runs what its flake says, and whether a reboot is pending',
+    summary: 'Find out whether the system of a host matches its flake, and whether a reboot is pending',
     description: 'The host evaluates its configuration and builds nothing.',
     access: { action: 'govern', resource: 'host', verb: 'compare' },
     params: nameParams,

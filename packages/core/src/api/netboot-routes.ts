@@ -99,7 +99,7 @@ export const NETBOOT_ROUTES = routeTable('hosts', {
     method: 'DELETE',
     path: '/v1/installs/:name',
     summary: 'End an install, and revoke its token',
-    description: 'With hasWritten, the installer had the permission to write already, and goes on.',
+    description: 'With hasWritten, the installer was already allowed to write to the disks, and continues.',
     access: { action: 'govern', resource: 'install', verb: 'reject' },
     params,
     answer: { type: 'json', schema: changeResponseSchema.extend({ hasWritten: z.boolean() }) },

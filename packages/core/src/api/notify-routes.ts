@@ -28,7 +28,7 @@ export const NOTIFY_ROUTES = routeTable('notifications', {
   listWarnings: {
     method: 'GET',
     path: '/v1/warnings',
-    summary: 'List the conditions that need a person',
+    summary: 'List the warnings that need attention',
     description: 'It names ten warnings of each code. One more, with `count`, stands for the rest.',
     access: { action: 'read', resource: 'vm', verb: 'list', anywhere: true },
     query: readQuerySchema,
@@ -47,7 +47,7 @@ export const NOTIFY_ROUTES = routeTable('notifications', {
   createChannel: {
     method: 'PUT',
     path: '/v1/channels/:name',
-    summary: 'Create a channel that sends warnings and their end',
+    summary: 'Create a channel that notifies when a warning begins and ends',
     description: 'The host that answers checks the files of the channel.',
     access: { action: 'govern', resource: 'channel', verb: 'create' },
     params,

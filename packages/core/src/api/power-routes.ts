@@ -43,7 +43,7 @@ export const POWER_ROUTES = routeTable('hosts', {
     path: '/v1/hosts/:name/reboot',
     summary: 'Shut the guests of a host down, and reboot it',
     description:
-      'Answers once systemd has the order. Unless forced, it is refused without a quorum, while the cluster would lose its ' +
+      'Answers once systemd has the request. Unless forced, it is refused without a quorum, while the cluster would lose its ' +
       "quorum without the host, and during the host's turn in a rollout. Send `bootId` to make retries safe.",
     access: { action: 'govern', resource: 'host', verb: 'reboot' },
     params,
@@ -56,7 +56,7 @@ export const POWER_ROUTES = routeTable('hosts', {
     path: '/v1/hosts/:name/poweroff',
     summary: 'Shut the guests of a host down, and power it off',
     description:
-      'Answers once systemd has the order. It needs no quorum and does not protect one, so that all hosts can go. ' +
+      'Answers once systemd has the request. It neither needs nor protects a quorum, so all hosts can be powered off. ' +
       'Send `bootId` to make retries safe.',
     access: { action: 'govern', resource: 'host', verb: 'poweroff' },
     params,

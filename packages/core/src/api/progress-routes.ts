@@ -27,7 +27,7 @@ export const PROGRESS_ROUTES = routeTable('hosts', {
   getHostProgress: {
     method: 'GET',
     path: '/v1/hosts/:name/progress',
-    summary: 'Find out whether a host has followed the latest change of an object',
+    summary: 'Find out whether a host has applied the latest change of an object',
     description:
       'The host itself compares what it has with the current state: the links and rules of a network, the shaping of a VM, the file of a secret, the images of a deleted snapshot, or the work of a backup job. The caller also needs the action `get` on the object.',
     access: { action: 'read', resource: 'cluster', verb: 'watch', anywhere: true },

@@ -97,7 +97,7 @@ export const ROLLOUT_ROUTES = routeTable('rollouts', {
   createRollout: {
     method: 'POST',
     path: '/v1/rollouts',
-    summary: 'Take hosts to a new NixOS configuration, a few at a time, or plan that',
+    summary: 'Start or plan a rollout of a NixOS configuration to hosts, a few at a time',
     description:
       'Each host builds `nixosConfigurations.<its name>` of the flake itself, so it must be able to fetch the flake. ' +
       'With `plan`, the hosts build and nothing else happens until the rollout is started.',
@@ -133,7 +133,7 @@ export const ROLLOUT_ROUTES = routeTable('rollouts', {
     ...change,
     path: '/v1/rollouts/:name/pause',
     summary: 'Pause a rollout',
-    description: 'No further host begins. Hosts that are switching finish.',
+    description: 'No further host is updated. Hosts that are switching finish.',
   },
   resumeRollout: {
     ...change,
@@ -146,7 +146,7 @@ export const ROLLOUT_ROUTES = routeTable('rollouts', {
     path: '/v1/rollouts/:name/abort',
     summary: 'Abort a rollout',
     description:
-      'No further host begins, and hosts that are switching finish. With `rollback`, all its hosts roll back to their ' +
+      'No further host is updated, and hosts that are switching finish. With `rollback`, all its hosts roll back to their ' +
       'previous system. That also works for a finished rollout.',
     body: z.strictObject({ rollback: z.boolean().default(false) }),
   },

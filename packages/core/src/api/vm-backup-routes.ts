@@ -225,7 +225,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
   restoreBackup: {
     method: 'POST',
     path: '/v1/backups/restore',
-    summary: 'Start to restore a VM from a backup',
+    summary: 'Start restoring a VM from a backup',
     description:
       'It also needs everything that creating this VM needs. `creates.leftOut` of the job names the settings that the cluster cannot keep. ' +
       'With `inPlace`, the existing VM gets the data, and its old volumes stay without a VM. That needs `volume.restore`, `vm.wipe`, `vm.stop` and `vm.start`.',
@@ -266,7 +266,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     method: 'GET',
     path: '/v1/backup-jobs',
     summary: 'List backup jobs, oldest first',
-    description: '`warnings` names the VMs whose backups are not as asked, also if they have no job.',
+    description: '`warnings` names the VMs whose backups have a problem, also if they have no job.',
     access: { action: 'read', resource: 'backup', verb: 'list', anywhere: true },
     query: inProject,
     answer: { type: 'json', schema: listSchema(jobViewSchema).extend({ warnings: z.array(warningSchema).optional() }) },
@@ -314,7 +314,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
   importVm: {
     method: 'POST',
     path: '/v1/vms/:name/import',
-    summary: 'Start to create a VM from a file',
+    summary: 'Start creating a VM from a file',
     description: '`manifest` is the `vm.json` of the file. Send the whole file within a minute.',
     access: { action: 'write', resource: 'vm', verb: 'import' },
     params: named,

@@ -58,7 +58,7 @@ export function renameNotes(
     if (former === undefined) return [];
     const { kind, name } = declared;
     const wayOut = `run \`n3xctl vm rename ${former.name} ${name} --force\` and \`n3xctl follow resume ${follow.name}\``;
-    const message = `volume ${firstFew(fresh, 3)} starts empty, and the data of ${former.name} is only kept: to rename that VM, do not approve, but ${wayOut}`;
+    const message = `volume ${firstFew(fresh, 3)} starts empty, and the data of ${former.name} stays in detached volumes: to rename that VM, do not approve, but ${wayOut}`;
     return { kind, name, code: EMPTY, message };
   });
 }

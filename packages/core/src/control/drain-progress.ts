@@ -76,7 +76,7 @@ function examine(state: ClusterState, host: Host, vm: Vm, wallMs: number): Drain
       return { name, state: 'waiting', to: null, text: `has its data on ${host.name}, which is unreachable` };
     const grace = isFenced(vm.spec) ? graceSecondsOf(state, vm, host) : 0;
     if (grace > 0) {
-      const text = `may still run on ${host.name}, which is unreachable: it waits for its grace of ${grace} s, unless you evacuate with --host-is-off`;
+      const text = `may still run on ${host.name}, which is unreachable: it waits for its grace period of ${grace} s, unless you evacuate with --host-is-off`;
       return { name, state: 'waiting', to: null, text, inGrace: true };
     }
     const text = !isFenced(vm.spec)

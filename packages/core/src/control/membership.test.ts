@@ -28,7 +28,7 @@ t.test('learners get votes together, once they make an odd number that is wanted
   t.same(lab.plan(), ['addVoter 2, addVoter 3']);
   t.same(lab.plan({ 2: { match: 743 } }), ['addVoter 3, addVoter 4'], 'one that lags is passed over');
   t.same(lab.plan({ 2: { match: 744 } }), ['addVoter 2, addVoter 3'], 'a little is no lag');
-  t.same(lab.plan({ 2: silent(3000), 3: { lastHeardMs: null } }), [], 'as is one that is not heard from');
+  t.same(lab.plan({ 2: silent(3000), 3: { lastHeardMs: null } }), [], 'as is one that is unreachable');
   lab.cluster.apply({ type: 'clusterSet', settings: { voters: 1 } });
   t.same(lab.plan(), []);
 });

@@ -96,8 +96,7 @@ t.test('an update that the quotas have no room for fails on the first VM, and is
   const failed = shop.state.table('vmset').get('shop.web')?.revisions.at(-1);
   t.match(failed, {
     outcome: 'failed',
-    message:
-      /^shop\.web-1: VM shop\.web-1 cannot be changed so: project shop may have 3 vcpu at most, has 2, and 2 more/,
+    message: /^shop\.web-1: VM shop\.web-1 cannot be updated: project shop may have 3 vcpu at most, has 2, and 2 more/,
   });
   t.same(
     [...shop.state.vms()].map(({ spec }) => spec.vcpu),

@@ -183,7 +183,7 @@ t.test('an update takes one VM down after the other, the highest number first', 
     lab.apply({ type: 'vmSetStep', name: 'web', uid: 'set-1', step: { type: 'update', ordinal: 0, template: 2 } }),
     {
       ok: false,
-      error: { message: 'a step of the set web is void: web-2 has to get ready first' },
+      error: { message: 'a step of the set web no longer applies: web-2 has to get ready first' },
     },
   );
   lab.settle();
@@ -250,13 +250,13 @@ t.test('a set goes back by hand, with the builds that its VMs had', (t) => {
   const lab = new Lab();
   lab.make();
   t.match(lab.apply({ type: 'vmSetRollback', name: 'web' }), {
-    error: { message: 'the set web cannot roll back: no other one was ready on all its VMs' },
+    error: { message: 'the set web cannot roll back: no other revision was ready on all its VMs' },
   });
   lab.settle();
   lab.update(128);
   lab.settle();
   t.match(lab.apply({ type: 'vmSetRollback', name: 'web', to: 7 }), {
-    error: { message: 'the set web cannot roll back to revision 7: ready on all its VMs were 1' },
+    error: { message: 'the set web cannot roll back to revision 7: only these revisions were ready on all its VMs: 1' },
   });
   t.match(lab.apply({ type: 'vmSetRollback', name: 'web' }), { ok: true, values: { revision: 1 } });
   lab.lead();
@@ -342,7 +342,7 @@ t.test('a restart goes from VM to VM, the highest number first', (t) => {
   t.match(lab.vm(2), { restarts: 1, status: { observedRestarts: 0 } });
   t.same(nextSteps(lab.cluster.state, lab.set), []);
   t.match(lab.apply({ type: 'vmSetStep', name: 'web', uid: 'set-1', step: { type: 'restart', ordinal: 1 } }), {
-    error: { message: 'a step of the set web is void: web-2 has to get ready first' },
+    error: { message: 'a step of the set web no longer applies: web-2 has to get ready first' },
   });
   lab.apply({ type: 'vmSetPower', name: 'web-0', power: 'stopped' });
   lab.settle();
@@ -402,7 +402,7 @@ t.test('names, members and generations are looked after', (t) => {
   lab.cluster.create('web-1');
   lab.make(2);
   refused(lab.cluster.create('web'), /^there is a set web, and VMs share their names with sets/);
-  refused(lab.make(3), /exists with other wishes/);
+  refused(lab.make(3), /exists with other settings/);
   lab.settle();
   t.match(lab.waitsFor, /^VM web-1 has the name of a member but does not belong to the set/);
   refused(lab.update(128, { ifGeneration: 9 }), /it is at generation 1, the request was made for 9/);

@@ -72,7 +72,7 @@ export function screenOwn(state: ClusterState, hostId: NodeId, asked: Asked): st
     whole.length <= REQUEST_ID_MAX ? whole : `${whole.slice(0, 48)}:${recordHash(given, {}).toString(36)}`;
   const by = principal === undefined ? undefined : { ...permit, principal, host: host.name };
   if (mayComeFrom(state, hostId, { requestId, by, command })) return requestId;
-  const message = `host ${host.name} is an agent, and may only do what concerns itself: run this on a server, or log in to one with \`n3xctl login\``;
+  const message = `host ${host.name} is an agent, and may change only its own records: run this on a server, or log in to one with \`n3xctl login\``;
   const details = { outcome: 'none', agent: host.name };
   return { ok: false, index: state.index, error: { code: ERROR_CODES.forbidden, message, details } };
 }

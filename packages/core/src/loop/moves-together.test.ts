@@ -15,7 +15,7 @@ t.test('VMs that are to be near each other leave together', (t) => {
   const { uid, assignment } = fleet.vm('web');
   const alone = { type: 'vmMove', name: 'web', uid, epoch: assignment?.epoch ?? 0, cause: 'migrate' } as const;
   t.match(fleet.apply({ ...alone, targetId: from === 'n1' ? 2 : 1 }), {
-    error: { message: /has no VM with app=db\. .* it moves by `n3xctl vm migrate web --together`$/ },
+    error: { message: /has no VM with app=db\. .* must be near, run `n3xctl vm migrate web --together`$/ },
   });
   // A third takes both along; a limit of one at a time does not part them.
   fleet.create('cache', { ...app('cache', 'web') });
@@ -79,7 +79,7 @@ t.test('who is to stay keeps those that are near it', (t) => {
   fleet.settle();
   t.match(
     fleet.cluster.state.hostByName(now)?.drain?.message,
-    /guest can only move together with stays \(near app=old\), and stays is to stay on its host \(failover: stay\)/,
+    /guest can only move together with stays \(near app=old\), and stays must stay on its host \(failover: stay\)/,
   );
   t.end();
 });
@@ -98,7 +98,9 @@ t.test('several are moved as one or not at all', (t) => {
       moves: names.map((name) => of(name)),
       ...changes,
     });
-  t.match(go(['a', 'b'], 3), { error: { code: 'N3X_CONFLICT', message: /^VM b is not on one host with the others/ } });
+  t.match(go(['a', 'b'], 3), {
+    error: { code: 'N3X_CONFLICT', message: /^VM b is not on the same host as the others/ },
+  });
   t.match(go(['a', 'a'], 3), { error: { code: 'N3X_INVALID' } });
   t.match(go(['a', 'b'], 3, { moves: [of('a'), { ...of('b'), name: 'c' }] }), { error: { code: 'N3X_NOT_FOUND' } });
   fleet.create('c', { placement: { requireLabels: {} } });

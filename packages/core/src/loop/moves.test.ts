@@ -78,7 +78,7 @@ t.test('what can go nowhere stays, runs, and says why', (t) => {
   fleet.settle();
   const said = fleet.cluster.state.hostByName('n1')?.drain?.message ?? '';
   t.match(said, /3 VMs stay: data may run on n1 only, according to its spec; pinned may run on n1 only/);
-  t.match(said, /stays is to stay on its host \(failover: stay\)/);
+  t.match(said, /stays must stay on its host \(failover: stay\)/);
   t.same(fleet.running(1), ['data', 'pinned', 'stays']);
   const view = drainProgress(fleet.cluster.state, fleet.cluster.state.hostByName('n1') ?? never(), fleet.wallMs);
   t.match(view, { stuck: 3, moving: 0, waiting: 0 });

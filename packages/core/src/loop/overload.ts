@@ -35,7 +35,7 @@ export class Overload {
     const isOn = this.#isOn ? this.#lateMs > 0 : this.#lateMs >= OVERLOADED_MS;
     if (isOn === this.#isOn) return;
     this.#isOn = isOn;
-    if (isOn) this.#journal.log('warn', 'loop.overloaded', { message: 'n3xd gets too little processor time' });
+    if (isOn) this.#journal.log('warn', 'loop.overloaded', { message: 'n3xd gets too little CPU time' });
     else this.#journal.log('info', 'loop.overloadOver', {});
   }
 }

@@ -58,7 +58,7 @@ export function applyAnnotate(tx: Transaction, command: ClusterCommand<'annotate
   if (count > ANNOTATIONS_MAX || sizeOf(annotations) > ANNOTATIONS_TOTAL_MAX) {
     return no(
       ERROR_CODES.refused,
-      `${what} ${name} would have ${count} annotations of ${sizeOf(annotations)} characters: at most ${ANNOTATIONS_MAX} of ${ANNOTATIONS_TOTAL_MAX} together. Take some away with KEY-`,
+      `${what} ${name} would have ${count} annotations of ${sizeOf(annotations)} characters: at most ${ANNOTATIONS_MAX} of ${ANNOTATIONS_TOTAL_MAX} together. Remove some with KEY-`,
       { name, count },
     );
   }

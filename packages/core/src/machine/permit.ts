@@ -87,7 +87,7 @@ export function stillHolds(state: ClusterState, permit: Permit, atMs: number, co
 
 /** The answer to a command whose permit no longer holds. */
 export function outdated(index: number): CommandResult {
-  const message = 'permissions changed while the request was on its way, and nothing was done: try again';
+  const message = 'permissions changed while the request was in progress, and nothing was done: try again';
   return { ok: false, index, error: { code: ERROR_CODES.conflict, message, details: { permit: 'outdated' } } };
 }
 

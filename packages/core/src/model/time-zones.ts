@@ -26,7 +26,7 @@ export function isTimeZone(timeZone: string): boolean {
 
 /** Why a text is no time zone. */
 export function timeZoneProblem(timeZone: string): string | undefined {
-  return isTimeZone(timeZone) ? undefined : `${timeZone} is no time zone: name one like UTC or Europe/Berlin`;
+  return isTimeZone(timeZone) ? undefined : `${timeZone} is not a time zone: name one like UTC or Europe/Berlin`;
 }
 
 /** The local day of a moment, in days since 1970. */

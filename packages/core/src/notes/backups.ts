@@ -83,14 +83,14 @@ export function scheduleNotes(state: ClusterState, before: BackupSchedule | unde
     notes.push({ code: 'BackupsEnd', message: `it no longer backs up ${firstFew(left, VMS_NAMED)}` });
   const vms = all.filter((vm) => selects(after, vm));
   if (vms.length === 0) {
-    const rule = 'a VM counts once it has started, and without --select it needs a volume';
+    const rule = 'a VM is selected once it has started, and without --select it needs a volume';
     notes.push({ code: 'NoVmSelected', message: `it selects no VM of this project yet: ${rule}` });
   }
   if (after.settings.testDays !== undefined) notes.push(...uncheckedBoots(vms));
   const failing = vms.flatMap((vm): Note[] => {
     const problem = vm.volumes?.map((volume) => liveCopyProblem(state, vm, volume)).find(Boolean);
     if (problem === undefined) return [];
-    return [{ code: 'BackupsWillFail', message: `its backups of ${vm.name} fail while that runs: ${problem}` }];
+    return [{ code: 'BackupsWillFail', message: `its backups of ${vm.name} fail while the VM runs: ${problem}` }];
   });
   return [...notes, ...failing.slice(0, VMS_NAMED), ...gapNotes(state, after, all)];
 }

@@ -47,7 +47,7 @@ export function* imageNotes(state: ClusterState, { name, source, origin, machine
     else yield { code: 'ImageUnsaved', message: 'no backup has the image until all hosts are upgraded' };
   }
   if (source.snapshot === undefined && !source.quiesce && vm.power === 'running') {
-    const message = `${vm.name} runs, so the image has what a power cut would leave: for its latest writes, stop it first or use --quiesce`;
+    const message = `${vm.name} runs, so the image is only crash-consistent: for its latest writes, stop it first or use --quiesce`;
     yield { code: 'ImageOfRunningVm', message };
   }
   const [, ...others] = guestDisks(vm).map((one) => one.name);

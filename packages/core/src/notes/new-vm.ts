@@ -82,8 +82,7 @@ function* ofOwnSystem(
     yield { code: 'NoLogin', message: 'nobody can log in to a cloud image without a password or a key' };
   // Only the images of the catalogue are known to show a login there.
   if (!isCatalogueRef(image ?? '') && same(spec.readiness, DEFAULT_READINESS)) {
-    const message =
-      'it is ready only when its serial port shows a login: if its system has none, use the readiness process';
+    const message = 'it is ready only when its serial port shows a login: if its system has none, use --ready process';
     yield { code: 'NoSerialLogin', message };
   }
 }

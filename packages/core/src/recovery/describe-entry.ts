@@ -58,7 +58,7 @@ function describeChange(change: ConfChange, hostName: (id: number) => string): s
 export function describeEntry(entry: Entry, hostName: (id: number) => string): string {
   let text: string;
   if (entry.type === 'confChange') text = describeChange(entry.change, hostName);
-  else if (entry.data.length === 0) text = 'a new leader took office';
+  else if (entry.data.length === 0) text = 'a new leader was elected';
   else {
     const decoded = decodeProposal(entry.data);
     text = decoded.ok

@@ -151,7 +151,7 @@ t.test('a lost host that joins again keeps its id and its VMs', async (t) => {
     ok: false,
     error: {
       code: 'N3X_CONFLICT',
-      message: /lost and with another key than this one: give it up with `n3xctl host remove n1`/,
+      message: /lost host n1 with a different key: remove it with `n3xctl host remove n1`/,
     },
   });
   t.match(apply(next, join, 'again5'), { ok: true, changed: true, values: { hostId: 1 } });
@@ -298,7 +298,7 @@ t.test('the log is replayed to its end, and described', async (t) => {
       '6 create VM vm4',
       '7 create VM vm5',
       '8 Raft group: host with id 2 follows without a vote',
-      '9 a new leader took office',
+      '9 a new leader was elected',
     ],
   );
 });

@@ -39,7 +39,7 @@ const MOVED: Readonly<Record<MoveCause, string>> = {
   drain: 'because its host was drained',
   evacuate: 'because its host was evacuated',
   migrate: 'as a user asked',
-  rebalance: 'by a plan to balance the hosts',
+  rebalance: 'to rebalance the hosts',
 };
 
 function nameOf(state: ClusterState, hostId: number): string {
@@ -79,7 +79,7 @@ function ruledOut(state: ClusterState, vm: Vm, { against }: Weighing): HostOpini
 /** The decision in one line, to follow the VM's name. */
 function summary(state: ClusterState, vm: Vm, decision: PlacementDecision): string {
   const { hostId, maker, cause, weighing, message } = decision;
-  if (hostId === undefined) return `was given no host: ${message ?? 'it fitted on none'}`;
+  if (hostId === undefined) return `was given no host: ${message ?? 'no host could take it'}`;
   const host = nameOf(state, hostId);
   const left = vm.assignment === null ? '; it has no host now' : '';
   const named = weighing === undefined ? ': other hosts were not considered' : '';

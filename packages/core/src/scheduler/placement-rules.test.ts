@@ -253,7 +253,7 @@ t.test('apply refuses a displacement that the cluster has outrun', (t) => {
   cluster.create('peer', { memoryMib: 2048, priority: 10 });
   cluster.assign('peer');
   const peer = { name: 'peer', uid: 'uid-peer', epoch: cluster.state.vm('peer')?.assignment?.epoch ?? 0 };
-  t.match(cluster.apply({ ...command, victims: [peer] }), { error: { message: /as important/ } });
+  t.match(cluster.apply({ ...command, victims: [peer] }), { error: { message: /the same or a higher priority/ } });
   cluster.create('b', { memoryMib: 2048 });
   cluster.assign('b');
   const small = { name: 'b', uid: 'uid-b', epoch: cluster.state.vm('b')?.assignment?.epoch ?? 0 };
@@ -264,7 +264,7 @@ t.test('apply refuses a displacement that the cluster has outrun', (t) => {
   t.match(
     cluster.apply({ ...command, baseIndex: cluster.state.vm('king')?.modifiedIndex ?? 0, victims: victims({}) }),
     {
-      error: { message: /is going already/ },
+      error: { message: /is already leaving/ },
     },
   );
   t.end();

@@ -66,7 +66,7 @@ t.test('what a pool may give: its size less what is kept free, times what is ove
   pass(cluster);
   t.equal(
     cluster.state.vm('big')?.status.message,
-    'n1 has 1000M free of 1000M in its pool default; n2 has no pool default, but other. ' +
+    'n1 has 1000M free of 1000M in its pool default; n2 has no pool default, only other. ' +
       'To make it fit: ask for volumes 1M smaller, or enlarge the pool default',
   );
   cluster.create('fits', disk(1000));

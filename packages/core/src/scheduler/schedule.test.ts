@@ -189,7 +189,7 @@ t.test('a host without a fencing watchdog is for VMs that need none, whoever wai
   t.equal(cluster.state.vm('stays')?.assignment?.hostId, 1);
   t.match(cluster.state.vm('fenced'), {
     assignment: null,
-    status: { message: /^n1 has no fencing watchdog that works/ },
+    status: { message: /^n1 has no working fencing watchdog/ },
   });
   t.end();
 });

@@ -11,7 +11,7 @@ export const LIVE_MUTATIONS: readonly Mutation[] = [
     replace: "['-incoming', 'defer']",
   }),
   bug('source-resumes-late', 'a source that has let go sends cont after a timeout', LIVE, {
-    find: "failed(turn, vm, move, 'the hand-over did not come in time')",
+    find: "failed(turn, vm, move, 'the hand-over to the new host timed out')",
     replace: 'resumeStep(turn, vm, move.index)',
   }),
   bug('source-resumes-at-restart', 'a restarted source sends cont without the log', LIVE, {

@@ -83,7 +83,7 @@ export const MOVE_MUTATIONS: readonly Mutation[] = [
     'a move that is taken back leaves the VM without a host, and another takes it',
     { budget: 40, ...MOVES, profile: 'hostile', durationMs: 40_000 },
     {
-      find: "giveUp(tx, vm, 'its move was taken back');",
+      find: "giveUp(tx, vm, 'its move was cancelled');",
       replace: 'tx.put({ ...vm, moving: undefined, assignment: null });',
     },
   ),

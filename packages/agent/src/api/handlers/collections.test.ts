@@ -311,7 +311,7 @@ t.test('wrong images, schedules and settings are refused, and a schedule changes
   const { apply, plan, state, cluster } = await start(t);
   cluster.apply({ type: 'backupTargetAdd', name: 'nas', settings: NAS });
   for (const [object, why] of [
-    [{ ...NIGHTLY, timeZone: 'Europe/Nowhere' }, /no time zone/],
+    [{ ...NIGHTLY, timeZone: 'Europe/Nowhere' }, /not a time zone/],
     [{ ...image('a'), source: { type: 'upload' } }, /image create a FILE/],
     [{ ...image('a'), source: { type: 'catalogue', entry: 'debian/1' } }, /catalogue has no/],
     [vm('db', DATA, { volumes: { date: {} } }), /settings for a volume date/],

@@ -178,6 +178,6 @@ t.test('a card takes a ROM, and no other file of its host', async (t) => {
   ])
     t.match(await map('gpu', { pci: '01:00', rom }), { error: { message } });
   const rom = file('gpu.rom', '55aa', 0o644);
-  t.match(await map('stick', { usb: '1-1', rom }), { error: { message: 'a ROM goes with a PCI device' } });
+  t.match(await map('stick', { usb: '1-1', rom }), { error: { message: 'only a PCI device can have a ROM' } });
   t.has(await map('gpu', { pci: '01:00', rom }), { changed: true, mapping: { rom } });
 });

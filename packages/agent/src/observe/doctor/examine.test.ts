@@ -251,7 +251,7 @@ t.test('a host that does not keep up, or is off, is named with the cause', async
   const host = state.host(2);
   if (host === undefined) throw new Error('no second host');
   state.put({ ...host, reachable: false, trouble: 'disk' });
-  t.match(await finding(subject, 'members'), /^bad: \S+ is heard, but its disk .* \$ ssh \S+ dmesg/);
+  t.match(await finding(subject, 'members'), /^bad: \S+ answers, but its disk .* \$ ssh \S+ dmesg/);
   state.put({ ...host, reachable: false, trouble: 'link' });
   t.match(
     await finding(subject, 'members'),

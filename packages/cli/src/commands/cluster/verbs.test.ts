@@ -152,10 +152,10 @@ t.test('the cluster is told how many shall vote', async (t) => {
   }
   t.match((await set('voters=3', 'voters=5')).stderr, /"voters" is given twice/);
   api.on('getCluster', () => {
-    const quorum = { voters: 3, needed: 2, reachable: 2, note: 'n3 is not heard from: n4 can take over after 60 s' };
+    const quorum = { voters: 3, needed: 2, reachable: 2, note: 'n3 is unreachable: n4 can take over after 60 s' };
     return makeStatus({ quorum });
   });
   const status = await runCli(['cluster', 'status', '--socket', api.socket]);
   t.match(status.stdout, /Voters: +3 wanted; /);
-  t.match(status.stdout, /Note: +n3 is not heard from: n4 can take over after 60 s\n/);
+  t.match(status.stdout, /Note: +n3 is unreachable: n4 can take over after 60 s\n/);
 });

@@ -42,7 +42,7 @@ t.test('wrong input gets one line, and changes nothing', async (t) => {
     [`${create} --signers missing`, 2, /--signers: cannot read /],
     [`${create} --signers key.pub`, 2, /signers: line 1 /],
     [`${create} --time-zone UTC`, 2, /name that with --window/],
-    [`${create} --window 03:00-05:00 --time-zone Mars/Base`, 2, /Mars\/Base is no time zone/],
+    [`${create} --window 03:00-05:00 --time-zone Mars/Base`, 2, /Mars\/Base is not a time zone/],
     [`${create} --interval 0`, 2, /--interval: "0" is out of range: 1s to 1d/],
     [`${create} --rollback some`, 2, /--rollback: "some" is unknown: write failed or all/],
     [`${create} --lock-slots 2`, 2, /name the lock as well/],

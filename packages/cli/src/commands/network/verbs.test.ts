@@ -75,7 +75,7 @@ t.test('a network is made, changed and deleted', async (t) => {
   for (const [line, message] of [
     ['create home --dhcp external', /--dhcp external needs --bridge/],
     ['create home --bridge br0 --ipv4 10.0.0.0/24', /--ipv4 cannot go with --bridge/],
-    ['create home --bridge n3-br1', /--bridge: n3x makes/],
+    ['create home --bridge n3-br1', /--bridge: .* reserved for n3x/],
     ['create home --bridge br0 --allow to=outside:moon', /--allow: outside is internet/],
     ['create home --bridge br0 --allow to=outside:any,to=vm:web', /--allow: a rule leads to VMs or outside/],
     ['create lan', /network create needs a subnet: give --ipv4, --ipv6 or both/],
@@ -95,7 +95,7 @@ t.test('a network is made, changed and deleted', async (t) => {
     ['create up --bridge br0 --trunk 20,x', /--trunk: "x" is not a VLAN, FIRST-LAST or untagged/],
     ['create up --bridge br0 --trunk 30-20', /--trunk: /],
     ['create up --bridge br0 --trunk 2-4094', /--trunk: name 1 to 64 tagged VLANs, not 4093/],
-    ['create up --bridge br0 --trunk 1,20', /--trunk: VLAN 1 stands for .*: say untagged instead/],
+    ['create up --bridge br0 --trunk 1,20', /--trunk: VLAN 1 stands for .*: write untagged instead/],
     ['create up --bridge br0 --vlan 20 --trunk 20', /--trunk: VLAN 20 cannot be tagged and untagged/],
     ['create up --bridge br0 --vlan 10 --trunk untagged,20', /--trunk: untagged frames belong to VLAN 10/],
     ['create up --bridge br0 --trunk 20 --allow to=outside:any', /--allow: a trunk has no rules/],

@@ -202,7 +202,9 @@ function testStep({ job, hasBooted }: Begun, { status, generation, spec }: Vm): 
   if (status.reason !== 'NotReadyInTime' || bootOf(spec.source) === undefined)
     return failed(`its guest did not get ready: ${seen}`);
   const cause = 'it does not boot, or it has neither a serial login nor a guest agent';
-  return failed(`its data is whole, but its boot was not checked. The guest showed no life: ${cause} (${seen})`);
+  return failed(
+    `its data is intact, but its boot was not checked. The guest showed no sign of life: ${cause} (${seen})`,
+  );
 }
 
 /** The wait until a job may write these volumes; undefined when it may. */
@@ -274,8 +276,8 @@ function verifyStep(begun: Begun): Step {
     };
   const slices = begun.results[0]?.slices;
   if (slices !== undefined && slices.done < slices.total) return { ...succeeded(''), slices };
-  if (backup === undefined) return succeeded('the repository is sound, and all its data was read');
-  return succeeded(`the repository is sound, and all ${sizeText(begun.bytes)} of the backup match their checksums`);
+  if (backup === undefined) return succeeded('the repository is intact, and all its data was read');
+  return succeeded(`the repository is intact, and all ${sizeText(begun.bytes)} of the backup match their checksums`);
 }
 
 function deleteStep(begun: Begun): Step {

@@ -59,7 +59,9 @@ export function headRefusal(follow: Follow, head: FetchedHead): FollowControl | 
   // The branch can return to a failed commit, when somebody removes a refused one.
   const last = outcomes.findLast(({ result }) => result === 'deployed' || result === 'returned');
   const hasFailed = head.commit === base && (deployed?.commit !== base || last?.result === 'returned') && !retries;
-  return hasFailed ? refusal(head, 'refused', 'it has failed or was cut short before') : undefined;
+  return hasFailed
+    ? refusal(head, 'refused', 'an earlier deployment of this commit failed or was interrupted')
+    : undefined;
 }
 
 /** The step that an ended request calls for. Undefined if the log has its effect, or if it can be repeated. */

@@ -63,7 +63,7 @@ for (const rollback of ['failed', 'all'] as const) {
     t.same(
       lab.warnings.filter((one) => one.startsWith('Follow')),
       [
-        'FollowBehind: vm vm1 has been behind for 4d (it was unwell or away before its turn; it catches up when it is well)',
+        'FollowBehind: vm vm1 has been behind for 4d (it was unhealthy or unreachable before its turn; it catches up when it is healthy)',
       ],
     );
     const { index } = lab.state;
@@ -123,7 +123,10 @@ t.test('a guest that the new system of its host has harmed is not spared', async
   const lab = deployed();
   lab.push({ objects: vms(512, 512, 512), systems: systems('live-no-guests', 'next') }, 120);
   t.same(lab.results, ['deployed', 'returned']);
-  t.match(lab.follow.outcomes.at(-1)?.message, /With its previous build, VM vm0 is unhealthy.*\. The hosts are back\./);
+  t.match(
+    lab.follow.outcomes.at(-1)?.message,
+    /With its previous build, VM vm0 is unhealthy.*\. The hosts were rolled back\./,
+  );
   t.same([...lab.systems.values()], ['first', 'first', 'first']);
   t.same(memory(lab), [256, 256, 256]);
 });

@@ -89,7 +89,7 @@ t.test(
     ];
     lab.apply({ type: 'vmReport', hostId: 1, reports: reports ?? [] });
     lab.run(1800);
-    t.match(lab.warnings[0], /VM vm0 on n1 is not ready again in time\. The hosts are back\. Push a fix/);
+    t.match(lab.warnings[0], /VM vm0 on n1 is not ready again in time\. The hosts were rolled back\. Push a fix/);
   },
 );
 
@@ -253,7 +253,7 @@ t.test(
     t.equal(lab.state.vm('huge')?.power, 'stopped');
     t.match(
       lab.follow.outcomes.at(-1)?.message,
-      /Not everything is back: vmset web stays as it is, because its onFailure is keep$/,
+      /Not everything was rolled back: vmset web stays as it is, because its onFailure is keep$/,
     );
     t.same(lab.follow.strays.map((one) => one.name).sort(), ['huge', 'web']);
   },
@@ -328,7 +328,7 @@ t.test('a failed commit is not tried again when the branch returns to it', async
   lab.done.length = 0;
   lab.run();
   t.same(lab.done, []);
-  t.match(lab.warnings[0], /it has failed or was cut short before/);
+  t.match(lab.warnings[0], /an earlier deployment of this commit failed or was interrupted/);
 });
 
 t.test('the same holds for a deployed commit that has failed at a later try', async (t) => {
@@ -387,7 +387,9 @@ t.test('the rollout of a user goes first, and users cannot start the rollout of 
   const lab = deployed(WINDOW);
   lab.push({ objects: vms(256, 256, 256), systems: systems('kernel') });
   const own = lab.follow.change?.rollout?.name ?? '';
-  t.match(lab.apply({ type: 'rolloutSet', name: own, action: 'start' }), { error: { message: /follow infra steers/ } });
+  t.match(lab.apply({ type: 'rolloutSet', name: own, action: 'start' }), {
+    error: { message: /follow infra controls/ },
+  });
   lab.apply({ type: 'rolloutCreate', name: 'mine', spec: sampleRolloutSpec(), plan: true });
   lab.wallMs = OPENS_MS;
   lab.run();

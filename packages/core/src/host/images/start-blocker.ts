@@ -36,7 +36,7 @@ export function volumeImageOn(state: ClusterState, vm: Vm, volume: string, hostI
 
 /** What a host does about an image. The percentage is a multiple of `steps`. */
 export function copyText(state: ClusterState, copy: ImageCopy | undefined, steps = 1): string {
-  if (copy === undefined) return 'no host with free space for it is chosen yet';
+  if (copy === undefined) return 'no host with enough free space has been chosen yet';
   const { progress, problem } = copy;
   const host = state.host(copy.hostId);
   if (host?.reachable !== true) return `${host?.name ?? 'its host'} is unreachable`;

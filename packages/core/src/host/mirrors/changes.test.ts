@@ -66,7 +66,7 @@ await t.test(
   async (t) => {
     const { lab, uid, name, steps } = opened();
     const replace = (host?: string) => said(lab.apply({ type: 'volumeReplacePeer', uid, host }));
-    t.match(replace('n1'), 'n1 has its first image');
+    t.match(replace('n1'), 'n1 has its primary image');
     t.match(replace('n9'), 'n9 does not exist');
     replace();
     t.equal(lab.mirror().nextPeer, 3);

@@ -180,7 +180,7 @@ export function drbdStep(
   if (drbd.disk === 'failed') {
     // DRBD calls any whole image up to date while its peer has none.
     const isSpare = known.place.hostId !== hostId || known.link.peer?.inSync === true;
-    const problem = 'its image cannot be written: see the log of the kernel';
+    const problem = 'its image cannot be written: see the kernel log';
     return { work: { ...setUp, ...(isSpare && { isSpare }) }, problem };
   }
   // With another configuration, the connected host may not be the peer that the log means.

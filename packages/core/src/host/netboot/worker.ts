@@ -104,7 +104,7 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
   #installReport(install: Install, nowMs: number): InstallReport | undefined {
     const failed = (message: string): InstallReport => ({ step: 'failed', message: clip(message, 1024) });
     if (nowMs - (this.#heard.get(install.peerId) ?? nowMs) > INSTALLER_SILENCE_MS)
-      return failed('its installer is silent: if the machine has restarted, accept its new code');
+      return failed('its installer does not answer: if the machine has restarted, accept its new code');
     const { outcome, attempts = 0 } = this.#builds.of(buildOf(install).root, purposeOf(install)) ?? {};
     if (install.step !== 'building') return undefined;
     if (outcome?.type === 'failure' && (!outcome.retriable || attempts >= INSTALL_ATTEMPTS))
@@ -112,7 +112,7 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
     if (outcome?.type !== 'install') return undefined;
     // The disks were checked against that layout.
     if (!same(outcome.layout, install.layout))
-      return failed('the layout has changed since the accept: accept it again');
+      return failed('the disk layout has changed since the machine was accepted: accept it again');
     return { step: 'ready', built: outcome.built };
   }
 

@@ -10,7 +10,7 @@ import { type Schedule, type Turn, Worker } from '../worker.ts';
 
 /** Time in ms between two looks at a shaped host. */
 const LOOK_MS = 2_000;
-const MISSED = 'the host was away or has restarted, so it may never have been shaped';
+const MISSED = 'the host was unreachable or has restarted, so its traffic may never have been shaped';
 const REMOVED = 'something on the host has removed it early, such as a reload of the firewall';
 
 /** What this daemon knows of an order. */

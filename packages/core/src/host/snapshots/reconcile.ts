@@ -335,5 +335,5 @@ export function sendRefusal(state: ClusterState, readerId: number, id: string): 
     .table('snapshot')
     .get(id)
     ?.targets.some(({ hostId }) => hostId === readerId);
-  return isTarget === true ? undefined : `host ${readerId} is not to get snapshot ${id}`;
+  return isTarget === true ? undefined : `host ${readerId} is not allowed to copy snapshot ${id}`;
 }

@@ -28,7 +28,7 @@ export function beforeChange(
   const host = state.host(hostId);
   const need = host && (whyNeeded(state, host, []) ?? (mayStop ? undefined : rebootBlocker(state, one, host)));
   if (need === undefined && turn.after === undefined) return undefined;
-  return 'another voter or a VM of a set went away while the hook ran, so the host was not changed';
+  return 'another voter or a VM of a set became unavailable while the hook ran, so the host was not changed';
 }
 
 /** What must happen before the end of a turn is reported, and then the report with the outcome of the hook. */

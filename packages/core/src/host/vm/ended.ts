@@ -20,7 +20,7 @@ export type AfterEnd =
 
 /** How a process ended, as text. */
 export function exitText(exit: LastExit): string {
-  if (exit.crashed !== undefined) return `was ended because ${standstillOf(exit.crashed).message}`;
+  if (exit.crashed !== undefined) return `was killed because ${standstillOf(exit.crashed).message}`;
   if (exit.unhealthy === true) return 'was stopped for being unhealthy';
   if (exit.signal !== null) return `ended by ${exit.signal}`;
   return exit.code === null ? 'ended' : `ended with code ${exit.code}`;

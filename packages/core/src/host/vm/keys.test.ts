@@ -25,8 +25,8 @@ t.test('without an agent, only a boot ends the warning about earlier keys', asyn
       },
       { seen: { phase: 'running', reason: '', message: '' } },
     ).seen.message;
-  t.match(messageOf(vm, 1, 0), /keys still open it/);
+  t.match(messageOf(vm, 1, 0), /keys still allow a login/);
   t.equal(messageOf(vm, 2, 0), '');
-  t.match(messageOf(moved, 2, 0), /keys may still open it/, 'a live migration is no boot');
+  t.match(messageOf(moved, 2, 0), /keys may still allow a login/, 'a live migration is no boot');
   t.equal(messageOf(moved, 2, 1), '');
 });

@@ -36,6 +36,6 @@ export function withKeys({ backoff, nowMs }: Turn, vm: Vm, found: ObservedVm | u
   if (hasBooted || step.seen.reason !== '') return next;
   if (keysState === undefined || keysState === 'asked')
     return { ...next, seen: { ...step.seen, reason: CHANGING_KEYS, message: 'gives the guest its ssh keys' } };
-  const message = `its earlier ssh keys ${hasBooted === false ? 'still' : 'may still'} open it, because no guest agent has changed them: ${keysState === 'noAgent' ? 'start qemu-guest-agent in the guest, or ' : ''}run \`n3xctl vm restart ${vm.name}\``;
+  const message = `its earlier ssh keys ${hasBooted === false ? 'still' : 'may still'} allow a login, because no guest agent has changed them: ${keysState === 'noAgent' ? 'start qemu-guest-agent in the guest, or ' : ''}run \`n3xctl vm restart ${vm.name}\``;
   return { ...next, seen: { ...step.seen, reason: KEYS_PENDING, message } };
 }

@@ -74,7 +74,7 @@ t.test('the cluster is told of it also when its host has a lease again at once',
   host.settle();
   t.same(reasons(host).slice(-2), ['LeaseLost', 'Running']);
   const event = [...host.cluster.state.events()].find(({ reason }) => reason === 'LeaseLost');
-  t.match(event, { severity: 'warning', message: /the fencing watchdog ended the VM/ });
+  t.match(event, { severity: 'warning', message: /the fencing watchdog killed the VM/ });
 });
 
 t.test('it is told also of a VM that was starting', async (t) => {

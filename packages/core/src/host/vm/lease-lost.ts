@@ -15,7 +15,7 @@ import type { Seen } from './seen.ts';
 const LOST: Seen = {
   phase: 'starting',
   reason: LEASE_LOST,
-  message: 'its host lost its lease, and the fencing watchdog ended the VM: it starts again once its host has a lease',
+  message: 'its host lost its lease, and the fencing watchdog killed the VM: it starts again once its host has a lease',
 };
 
 const SHUT_DOWN: Seen = { phase: 'starting', reason: 'HostShutDown', message: 'it has shut down with its host' };
@@ -32,7 +32,7 @@ export function unleased(
     return {
       phase: 'failed',
       reason: 'FenceFailed',
-      message: `its host's fencing watchdog does not arm: ${problem}`,
+      message: `its host's fencing watchdog cannot be armed: ${problem}`,
     };
   }
   // The cluster still has the pid of the ended process. It gets the reason before a new process starts.
@@ -46,7 +46,7 @@ export function unleased(
 export const SEEN_FROZEN: Seen = {
   phase: 'unhealthy',
   reason: FROZEN,
-  message: 'its host lost its lease, and the fencing watchdog froze the VM: it goes on once its host has a lease',
+  message: 'its host lost its lease, and the fencing watchdog froze the VM: it resumes once its host has a lease',
 };
 
 /**

@@ -70,7 +70,7 @@ function sourceStep(turn: Turn, vm: Vm, move: Move, found: ObservedVm | undefine
   const transfer = found?.transfer?.move === move.index ? found.transfer : undefined;
   if (transfer?.phase === 'letGo') {
     const isLate = turn.bootMs - (transfer.sinceMs ?? 0) >= HAND_OVER_MS;
-    return isLate ? failed(turn, vm, move, 'the hand-over did not come in time') : {};
+    return isLate ? failed(turn, vm, move, 'the hand-over to the new host timed out') : {};
   }
   if (found?.process === undefined || found.process.pid !== vm.status.pid)
     return failed(turn, vm, move, 'its QEMU has ended');
@@ -108,7 +108,7 @@ function resumeStep({ backoff, nowMs }: Turn, vm: Vm, move: number): LiveStep | 
   if (attempt === undefined) return { action };
   const mustStop = vm.deleting || vm.power === 'stopped' || isLeaving(vm) || vm.restarts !== vm.status.observedRestarts;
   if (mustStop) return undefined;
-  const message = `may be paused after a live migration: ${attempt.failure?.message ?? 'it does not go on'}`;
+  const message = `may be paused after a live migration: ${attempt.failure?.message ?? 'the guest does not resume'}`;
   return {
     seen: { phase: 'unhealthy', reason: 'NotResumed', message },
     ...(nowMs >= attempt.notBeforeMs && { action }),
@@ -144,7 +144,8 @@ export function receiverBlocker(
 function receiverStart(turn: Turn, vm: Vm, move: Move): LiveStep {
   const { state, hostId, volumes } = turn;
   const { bootState } = vm.status;
-  if (bootState === undefined) return failed(turn, vm, move, 'nothing says what it has booted on');
+  if (bootState === undefined)
+    return failed(turn, vm, move, 'the virtual hardware that it booted with was not recorded');
   // The removal of an old image would take the new copy with it.
   if (vmVolumes(vm).some(({ uid }) => volumes.isBusy?.(uid))) return {};
   if (!hasOpenedMirrors(state, vm, hostId, turn.mirrors)) return {};

@@ -24,7 +24,7 @@ function problemOf({ input, lost }: Pass, vm: Vm): string | undefined {
   if (changes !== 'unsure')
     return changes.volumes && foundVolumesText(vm, { host, volumes: changes.volumes }) + upgrade;
   if (input.volumes.observed === null) return undefined;
-  return `its guest has used a volume that its record lacks, and ${host} cannot read it: repair its pool`;
+  return `its guest has used a volume that the cluster has not recorded for it, and ${host} cannot read it: repair its pool`;
 }
 
 /** The status of a VM that its host must leave as it is. Undefined when the usual rules apply. `guest` may have another name. */

@@ -75,7 +75,7 @@ t.test('without a verdict in the log, no timer is cancelled', async (t) => {
   Object.assign(host.driver.vms.get('web') ?? {}, { lastSwitch: { ...host.last, phase: 'trial', units: WELL } });
   t.same(host.look(true).actions, []);
   host.reaches({ phase: 'reverted' });
-  t.match(host.vm().revisions?.at(-1)?.message, /^the guest went back by its own timer/);
+  t.match(host.vm().revisions?.at(-1)?.message, /^the guest rolled back by itself/);
 });
 
 t.test('a bad system goes back by a switch, and by a reboot if that fails too', async (t) => {
@@ -126,7 +126,7 @@ t.test('a timer that beats a good verdict leads to another switch, but not for e
   t.same(host.reaches({ phase: 'reverted' }), ['switch web']);
   host.begins(3);
   t.same(host.reaches({ phase: 'reverted' }).slice(0, 1), ['stop web']);
-  t.match(host.vm().status.rebootCause?.message, /^its guest went back each time/);
+  t.match(host.vm().status.rebootCause?.message, /^its guest rolled back each time/);
 });
 
 t.test('a health probe that fails before the switch is not asked', async (t) => {
@@ -168,7 +168,7 @@ t.test('a guest that cannot switch reboots, and its VM says why', async (t) => {
     'the update changes its diskIops',
   );
   t.equal(causeAfter(after({ ready: false })), 'its guest was not ready');
-  t.equal(causeAfter(after({ runState: 'paused' })), 'its guest stood still (paused)');
+  t.equal(causeAfter(after({ runState: 'paused' })), 'its guest was paused (paused)');
 });
 
 t.test('an activation gets more time than the probes', async (t) => {

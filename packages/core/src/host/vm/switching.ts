@@ -117,7 +117,7 @@ function probesOf({ vm: { spec }, observed }: SwitchTurn): Probe[] {
 }
 
 function obstacleOf({ vm, observed }: SwitchTurn): string | undefined {
-  if (observed.runState !== undefined) return `its guest stood still (${observed.runState})`;
+  if (observed.runState !== undefined) return `its guest was paused (${observed.runState})`;
   // The runners may match all the same, if the settings are part of the system.
   return switchObstacle(vm.spec) ?? changedSetting(vm) ?? (observed.ready ? undefined : 'its guest was not ready');
 }
@@ -192,12 +192,12 @@ export function stepToSwitched(turn: SwitchTurn): Step | undefined {
     case 'kept':
       return waiting(turn);
     case 'interrupted':
-      return begin(turn, 'n3xd has ended during each switch');
+      return begin(turn, 'n3xd stopped during each attempt to switch');
     case 'refused':
       return beforeReboot(turn, last.problem ?? 'its guest has refused the switch');
     case 'reverted':
-      if (isJudged) return begin(turn, 'its guest went back each time before n3x could confirm the switch');
-      return giveUp(turn, 'the guest went back by its own timer, because n3x did not confirm the switch in time');
+      if (isJudged) return begin(turn, 'its guest rolled back each time before n3x could confirm the switch');
+      return giveUp(turn, 'the guest rolled back by itself, because n3x did not confirm the switch in time');
     case 'activating':
     case 'trial':
       if (!isJudged) return judgeTrial(turn, last);

@@ -227,7 +227,7 @@ t.test('by hand one goes back too, to any kept build', (t) => {
   const host = new Host();
   t.match(host.cluster.apply({ type: 'vmRollback', name: 'web' }), {
     ok: false,
-    error: { message: 'VM web has no earlier build that was ready: `n3xctl vm history web` shows what there was' },
+    error: { message: 'VM web has no earlier build that was ready: `n3xctl vm history web` lists its builds' },
   });
   for (const memoryMib of [600, 700]) {
     host.update({ memoryMib });
@@ -236,7 +236,7 @@ t.test('by hand one goes back too, to any kept build', (t) => {
     host.settle();
   }
   t.match(host.cluster.apply({ type: 'vmRollback', name: 'web', to: 9 }), {
-    error: { message: 'VM web cannot roll back to generation 9: kept are 1, 2' },
+    error: { message: 'VM web cannot roll back to generation 9: the kept generations are 1, 2' },
   });
   t.ok(host.cluster.apply({ type: 'vmRollback', name: 'web', to: 1 }).ok);
   t.same(host.settle(), ['build', 'stop', 'start']);

@@ -319,7 +319,7 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
     const usual = step(build, vm.name, backoff, nowMs);
     const waits = usual.seen.phase === 'building' && awaitsLookup(vm);
     const next = waits
-      ? { ...usual, seen: seen('building', 'WaitsForSources', 'waits until its sources are looked up') }
+      ? { ...usual, seen: seen('building', 'WaitsForSources', 'waits until the versions of its sources are resolved') }
       : usual;
     const gate = judgeBuild(vm, backoff.attempt(vm.name, 'build', purposeOf(build)));
     if (observed?.process === undefined) return { ...next, ...gate };

@@ -249,7 +249,7 @@ t.test(
   (t) => {
     for (const [age, why] of [
       [undefined, /^volume data \(v\d+-0\) was not copied$/],
-      [1, /^volume data \(v\d+-0\) was copied as of epoch \d+, its newest data is of \d+$/],
+      [1, /^volume data \(v\d+-0\) was copied at epoch \d+, but its newest data is from epoch \d+$/],
       [0, /n2.*is cordoned/],
     ] as const) {
       const lab = new Lab();
@@ -415,7 +415,7 @@ t.test('a stopped VM does not leave its data behind', (t) => {
   const base = { type: 'vmMove', name: 'db', uid, epoch: assignment?.epoch ?? 0, cause: 'migrate' } as const;
   t.match(lab.apply(base), {
     ok: false,
-    error: { message: 'VM db has volumes: its move needs a target that takes them' },
+    error: { message: 'VM db has volumes, so its move needs a target host for them' },
   });
   t.match(lab.apply({ ...base, targetId: 2 }), { ok: true });
   t.match(lab.vm.moving, { step: 'leave', targetId: 2 });

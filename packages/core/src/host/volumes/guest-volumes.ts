@@ -170,7 +170,7 @@ export function wrongDiskProblem(host: HostDisks, uid: string): string | undefin
   const namesake = observed.find(({ name }) => name === vm.name)?.managed;
   const isReplaced = namesake !== undefined && namesake.uid !== vm.uid && isLostIndex(state.cluster, namesake.epoch);
   if (vm.foundVolumes !== undefined || lost === 'unsure' || lost?.volumes !== undefined || isReplaced)
-    return `a recovery has lost a change of the volumes of ${vm.name}: see \`n3xctl vm show ${vm.name}\``;
+    return `a cluster recovery lost a change to the volumes of ${vm.name}: see \`n3xctl vm show ${vm.name}\``;
   return inUseProblem(host, uid, vm);
 }
 

@@ -186,7 +186,7 @@ t.test('an old copy is refused, and so is one for a host that is on its way out'
   lab.move('n2');
   const { index, uid, epoch } = lab;
   lab.must(lab.apply({ type: 'volumeMoveCopied', hostId: 2, uid, index, epoch: epoch - 1 }));
-  t.match(lab.volume.moveFailure?.message, /^it was copied as of epoch \d+, its newest data is of \d+$/);
+  t.match(lab.volume.moveFailure?.message, /^it was copied at epoch \d+, but its newest data is from epoch \d+$/);
   t.match(lab.volume, { place: { hostId: 1 }, moving: undefined });
   lab.move('n2');
   lab.must(lab.apply({ type: 'hostLeave', name: 'n2' }));
@@ -215,17 +215,17 @@ t.test('what cannot be moved says why', (t) => {
     [
       [{ type: 'hostReachable', hostId: 2, reachable: false }],
       { type: 'volumeMove', uid, host: 'n2' },
-      /: n2 is not heard from$/,
+      /: n2 is unreachable$/,
     ],
     [
       [{ type: 'volumeMove', uid, host: 'n3' }],
       { type: 'volumeMove', uid, host: 'n2' },
-      /: it moves to n3 already: wait until it is there, or take that back with --cancel$/,
+      /: it is already moving to n3: wait until it is there, or stop that with --cancel$/,
     ],
     [
       [{ type: 'hostReachable', hostId: 1, reachable: false }],
       { type: 'volumeMove', uid, host: 'n2' },
-      /: n1, which has it, is not heard from$/,
+      /: its host n1 is unreachable$/,
     ],
     [[{ type: 'volumeDelete', uid }], { type: 'volumeMove', uid, host: 'n2' }, /: it is being deleted$/],
   ];
@@ -277,7 +277,7 @@ t.test('a pool that is not there or has no room', (t) => {
     error: { message: /: n2 has 99M free of 99M in its pool default, and 100M are needed$/ },
   });
   report(1000, 'ssd');
-  t.match(lab.move('n2'), { ok: false, error: { message: /: n2 has no pool default, but ssd$/ } });
+  t.match(lab.move('n2'), { ok: false, error: { message: /: n2 has no pool default, only ssd$/ } });
   report(100);
   t.match(lab.move('n2'), { ok: true });
   t.end();

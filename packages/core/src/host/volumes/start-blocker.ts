@@ -117,7 +117,11 @@ function blockerOf(
     (volume.origin ?? volume.poolMove) === undefined &&
     view.isBusy?.(volume.uid) === true
   )
-    return { phase: 'building', reason: 'CreatingVolumes', message: `waits for work on its volume ${volume.name}` };
+    return {
+      phase: 'building',
+      reason: 'CreatingVolumes',
+      message: `waits for an operation on its volume ${volume.name}`,
+    };
   const { place } = volume;
   if (place?.hostId !== hostId) {
     const message = `volume ${volume.name} (${volume.uid}) is on ${place?.host ?? 'no host'}, not here`;

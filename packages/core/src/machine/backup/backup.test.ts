@@ -99,7 +99,7 @@ t.test('retention runs alone, and the jobs of a lost host end', async (t) => {
   lab.run({ type: 'backupSweep', lost: [2] });
   t.match(lab.events('BackupVerifyFailed'), [/has lost host n2/]);
   for (let start = 0; start < 4; start++) lab.run({ type: 'backupStart', ...lab.job('prune') });
-  t.match(lab.events('BackupPruneFailed'), [/has ended 3 times/]);
+  t.match(lab.events('BackupPruneFailed'), [/has stopped 3 times/]);
 });
 
 t.test('a schedule goes on after a clock was far ahead, and repeats a failure', async (t) => {
@@ -146,7 +146,7 @@ t.test('the snapshot of the last backup never blocks the next', async (t) => {
   lab.run({ type: 'snapshotFailed', hostId: 1, id: activeJobs(lab.state)[0]?.snapshot ?? '', failure: 'no room' });
   lab.end('backup', false);
   t.same(lab.all('backup'), []);
-  t.match(lab.db.backups?.failure?.message, /took the room, so try again$/);
+  t.match(lab.db.backups?.failure?.message, /to free space, so try again$/);
   lab.idle.clear();
   backUp();
   lab.run(NOW);

@@ -189,7 +189,9 @@ function clusterDrops(state: ClusterState, name: string, wanted: VmSpec, nowMs: 
     }
     if (isSoonFree(state, address, nowMs)) return drops;
     const why =
-      code === ERROR_CODES.conflict ? 'it is in use or held back' : `network ${network} does not give it to VMs`;
+      code === ERROR_CODES.conflict
+        ? 'it is in use, or on hold after its release'
+        : `network ${network} does not give it to VMs`;
     drops.push(dropAddress(spec, address, why));
   }
 }
@@ -400,7 +402,7 @@ export function planRestore(
   }
   const { host, passing } = best;
   if (passing.length > 0) {
-    const other = `, and no other host suits VM ${name} as well: wait up to ${AWAY_MINUTES} minutes, or choose one with --to`;
+    const other = `, and no other host is as suitable for VM ${name}: wait up to ${AWAY_MINUTES} minutes, or choose one with --to`;
     const wayOut = hosts.length > 1 ? other : `: restore VM ${name} when it is ready`;
     return {
       ...refused(`${hostText(host, passing)}${wayOut}`),

@@ -83,7 +83,7 @@ function* volumeNotes(state: ClusterState, vm: Vm, manifest: Manifest): Generato
   if (newer.length > 0) yield `the backup lacks ${newer.join(', ')}, so ${vm.name} keeps its present data there`;
   const detached = saved.filter((name) => !has.includes(name));
   if (detached.length > 0)
-    yield `${vm.name} no longer has ${detached.join(', ')}, so that data comes back without a VM: \`n3xctl volume list\` shows it`;
+    yield `${vm.name} no longer has ${detached.join(', ')}, so that data is restored as a detached volume: \`n3xctl volume list\` shows it`;
 }
 
 function* riskNotes(state: ClusterState, vm: Vm, manifest: Manifest): Generator<string> {

@@ -266,7 +266,7 @@ export function keptText(state: ClusterState, uids: readonly string[]): string {
   // The disk or its host may come back, so the protection covers a lost volume too.
   const first = vm?.protected ? `between \`n3xctl vm unprotect ${vm.name}\` and \`vm protect\`, ` : '';
   const parts = [
-    kept.length > 0 && `its volumes from before stay as ${kept.join(', ')}`,
+    kept.length > 0 && `its previous volumes are kept as ${kept.join(', ')}`,
     lost.length > 0 && `${first}\`n3xctl volume delete\` frees the space and quota of the lost ${lost.join(', ')}`,
   ];
   return parts.filter(Boolean).join('; ') || 'it had no data before';

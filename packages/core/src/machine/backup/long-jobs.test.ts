@@ -169,7 +169,7 @@ t.test('a job that keeps ending n3xd fails, and the end of an earlier attempt is
   for (const _ of [1, 2]) lab.run({ type: 'backupStart', hostId: 1, job });
   t.equal(lab.end(job, { starts: 1 }).state, 'running');
   lab.run({ type: 'backupStart', hostId: 1, job });
-  t.match(lab.job(job), { state: 'failed', message: /has ended 3 times/ });
+  t.match(lab.job(job), { state: 'failed', message: /has stopped 3 times/ });
 });
 
 t.test('a backup and a restore wait an hour for their host', async (t) => {

@@ -168,7 +168,7 @@ function dropBases(tx: Transaction, job: BackupJob, { isPoolFull }: Outcome): bo
 
 /** Ends an active job. */
 export function endJob(tx: Transaction, job: BackupJob, given: Outcome): void {
-  const freed = 'n3x has deleted the snapshot of the last backup in case it took the room, so try again';
+  const freed = 'n3x has deleted the snapshot of the last backup to free space, so try again';
   const outcome = dropBases(tx, job, given) ? { ...given, message: `${clip(given.message, 400)}; ${freed}` } : given;
   const { ok, message, made } = outcome;
   const { saved: _saved, progress: _progress, paused: _paused, ...rest } = job;
@@ -222,7 +222,7 @@ export function applyBackupStart(tx: Transaction, command: BackupCommand<'backup
   if (other !== undefined) return no(ERROR_CODES.conflict, `job ${job.name} must wait for job ${other.name}`);
   const next = attempted(tx, job);
   if (next === undefined) {
-    giveUp(tx, job, `n3xd on ${job.host} has ended ${RESTARTS_MAX} times during this job`);
+    giveUp(tx, job, `n3xd on ${job.host} has stopped ${RESTARTS_MAX} times during this job`);
     return done();
   }
   // From now on the backup may be gone, however the job ends.
@@ -339,7 +339,7 @@ export function applyBackupSweep(tx: Transaction, silent: BackupCommand<'backupS
   const stale = staleUnfinished(tx.state, tx.atMs);
   for (const { target, uid } of stale) dropUnfinished(tx, target, uid);
   const checks = displacedChecks(tx.state);
-  for (const job of checks) callOff(tx, job, 'it has made way for a restore, and begins again afterwards');
+  for (const job of checks) callOff(tx, job, 'it was interrupted for a restore, and starts again afterwards');
   return jobs.length + stale.length + checks.length + dropSnapshots(tx) > 0 ? done() : unchanged();
 }
 

@@ -25,7 +25,7 @@ export function queueRefusal(state: ClusterState, vm: string, host: Host | undef
   }
   const project = projectOf(vm);
   if (activeJobs(state).filter(({ name }) => projectOf(name) === project).length < ACTIVE_MAX) return undefined;
-  return no(ERROR_CODES.refused, `project ${project} has ${ACTIVE_MAX} backup jobs that have not ended: wait for them`);
+  return no(ERROR_CODES.refused, `project ${project} has ${ACTIVE_MAX} unfinished backup jobs: wait for them`);
 }
 
 type Asked = Pick<BackupJob, 'type'> &

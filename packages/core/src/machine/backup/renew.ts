@@ -20,7 +20,7 @@ export function applyBackupRenew(tx: Transaction, command: BackupCommand<'backup
   const { quiesce } = tx.state.table('snapshot').get(job.snapshot) ?? {};
   const taken = capture(tx, vm, job, quiesce);
   if ('ok' in taken) {
-    const message = `its snapshot is gone, and it gets no other: ${taken.ok ? '' : taken.error.message}`;
+    const message = `its snapshot is gone, and a new one cannot be taken: ${taken.ok ? '' : taken.error.message}`;
     if (retries.failures + 1 < REFUSALS_MAX) pause(tx, job, message);
     else giveUp(tx, job, message);
     return done();
@@ -35,7 +35,7 @@ export function applyBackupRenew(tx: Transaction, command: BackupCommand<'backup
     state: 'waiting',
     retries: { ...retries, failures: 0, restarts: 0, percent: 0, snapshots: retries.snapshots + 1 },
   });
-  const message = `job ${job.name} has lost its snapshot, and goes on with a new one on ${host.name}`;
+  const message = `job ${job.name} has lost its snapshot, and continues with a new one on ${host.name}`;
   tx.event({ kind: 'vm', name: vm.name }, 'BackupJobRenewed', message);
   dropSnapshots(tx);
   return done();

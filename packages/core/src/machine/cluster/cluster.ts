@@ -31,16 +31,21 @@ export function applyClusterSet(tx: Transaction, command: ClusterCommand<'cluste
   );
   tx.put({ ...cluster, settings: after, longestLeaseMs });
   const about = { kind: 'cluster', name: cluster.name } as const;
-  if (before.voters !== voters) tx.event(about, 'VotersWanted', `${voters} hosts shall vote, ${before.voters} before`);
+  if (before.voters !== voters)
+    tx.event(about, 'VotersWanted', `the number of voters changed from ${before.voters} to ${voters}`);
   if (before.replaceAfterSeconds !== replaceAfterSeconds) {
-    const change = `a voter is replaced after ${replaceAfterSeconds} s, ${before.replaceAfterSeconds} s before`;
+    const change = `an unreachable voter is replaced after ${replaceAfterSeconds} s (was ${before.replaceAfterSeconds} s)`;
     tx.event(about, 'ReplaceAfterChanged', change);
   }
   if (before.strategy !== strategy) {
-    tx.event(about, 'StrategyChanged', `VMs go by ${strategy}, by ${before.strategy ?? DEFAULT_STRATEGY} before`);
+    tx.event(
+      about,
+      'StrategyChanged',
+      `the placement strategy is ${strategy} (was ${before.strategy ?? DEFAULT_STRATEGY})`,
+    );
   }
   if ((before.address ?? '') !== (after.address ?? '')) {
-    tx.event(about, 'AddressChanged', `its address is ${after.address || 'none'}, ${before.address || 'none'} before`);
+    tx.event(about, 'AddressChanged', `its virtual IP is ${after.address || 'none'} (was ${before.address || 'none'})`);
   }
   const { vcpuOvercommit } = after;
   if (vcpuOvercommit !== undefined && vcpuOvercommit !== before.vcpuOvercommit) {
@@ -48,24 +53,24 @@ export function applyClusterSet(tx: Transaction, command: ClusterCommand<'cluste
     tx.event(
       about,
       'OvercommitChanged',
-      `a thread carries ${vcpuOvercommit} vcpu, ${before.vcpuOvercommit ?? 1} before`,
+      `the overcommit is ${vcpuOvercommit} vcpu per CPU thread (was ${before.vcpuOvercommit ?? 1})`,
     );
   }
   const was = leaseText(leaseTimingOf(before));
   const is = leaseText(timing);
-  if (was !== is) tx.event(about, 'LeasesChanged', `leases last ${is}; ${was} before`);
+  if (was !== is) tx.event(about, 'LeasesChanged', `leases last ${is} (was ${was})`);
   const waited = restartLeaseSeconds(before);
   const waits = restartLeaseSeconds(after);
   if (waited !== waits) {
-    tx.event(about, 'RestartLeaseChanged', `n3xd may take ${waits} s to restart, ${waited} s before`);
+    tx.event(about, 'RestartLeaseChanged', `n3xd may take ${waits} s to restart (was ${waited} s)`);
   }
   const kept = outageWaitSeconds(before);
   const keeps = outageWaitSeconds(after);
   if (kept !== keeps)
-    tx.event(about, 'OutageWaitChanged', `if most agent hosts are lost, failovers wait ${keeps} s, ${kept} s before`);
+    tx.event(about, 'OutageWaitChanged', `if most agent hosts are lost, failovers wait ${keeps} s (was ${kept} s)`);
   const { replicaWaitSeconds: patience = 0 } = after;
   if (patience !== (before.replicaWaitSeconds ?? 0)) {
-    const change = `a failover that loses writes waits ${patience} s, ${before.replicaWaitSeconds ?? 0} s before`;
+    const change = `a failover that loses writes waits ${patience} s (was ${before.replicaWaitSeconds ?? 0} s)`;
     tx.event(about, 'ReplicaWaitChanged', change);
   }
   if (stoppedText(before) !== stoppedText(after)) tx.event(about, 'ReserveStoppedChanged', stoppedText(after));
@@ -83,5 +88,5 @@ function stoppedText({ reserveStopped = true }: ClusterSettings): string {
 }
 
 function leaseText({ ttlMs, clockError, fenceMarginMs }: LeaseTiming): string {
-  return `${ttlMs / 1000} s, clocks wrong by up to ${clockError * 100} %, ${fenceMarginMs} ms for fencing`;
+  return `${ttlMs / 1000} s, clock error up to ${clockError * 100} %, ${fenceMarginMs} ms for fencing`;
 }

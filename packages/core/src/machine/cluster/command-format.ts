@@ -19,7 +19,7 @@ export function applyCommandFormatRaise(
   if (without.length > 0) {
     return no(
       ERROR_CODES.refused,
-      `command format ${format} is not read by ${without.slice(0, 8).join(', ')}: upgrade them first`,
+      `command format ${format} is not supported by ${without.slice(0, 8).join(', ')}: upgrade them first`,
       {
         format,
         hosts: without.slice(0, 64),
@@ -31,7 +31,7 @@ export function applyCommandFormatRaise(
   tx.event(
     { kind: 'cluster', name: cluster.name },
     'CommandFormatRaised',
-    `commands of format ${format} are in force instead of ${cluster.commandFormat}: older builds of n3xd cannot take part any more`,
+    `the cluster now uses command format ${format} instead of ${cluster.commandFormat}: older builds of n3xd can no longer be members`,
   );
   return done();
 }

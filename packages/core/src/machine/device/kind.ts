@@ -33,7 +33,7 @@ function whyInUse(state: ClusterState, before: Device, next: Settings): string |
     if (use === 'leaves') return `${inUse}: wait until that host has released it`;
     const flag = deviceType(before) === 'folder' ? '--remove-share' : '--remove-device';
     if (!keeps || wanted === undefined)
-      return `${inUse}: first take it away, as with \`n3xctl vm update ${usedBy} ${flag} ${before.name}\``;
+      return `${inUse}: first remove it from the VM with \`n3xctl vm update ${usedBy} ${flag} ${before.name}\``;
     const vm = state.vm(usedBy);
     if (vm !== undefined && notStoppedRefusal(state, vm, '') !== undefined)
       return `${inUse}: first run \`n3xctl vm stop ${usedBy} --wait\``;

@@ -63,7 +63,7 @@ export function whyUnusable(
   if (isFolder === sharesOf(spec).some((one) => one.name === name)) return undefined;
   return isFolder
     ? [`device ${name} is a folder`, `use --share ${name}:/PATH`]
-    : [`device ${name} is no folder`, `use --device ${name}`];
+    : [`device ${name} is not a folder`, `use --device ${name}`];
 }
 
 /** Why a VM or set cannot have the devices of this spec. */

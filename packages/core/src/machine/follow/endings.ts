@@ -153,7 +153,7 @@ function restText({ state }: Transaction, follow: Changing): string {
     change.takesBack === 'hosts' &&
       hosts('updated').length === 0 &&
       rollout?.state === 'aborted' &&
-      'The hosts are back',
+      'The hosts were rolled back',
     kept.length > 0 && `The commit stays on ${firstFew(kept, NAMED)}`,
     unreached.length > 0 && `The commit has not reached ${firstFew(unreached, NAMED)}`,
   ]
@@ -173,7 +173,7 @@ export function returned(tx: Transaction, follow: Changing): Follow {
   const stuck = rollout && hostsOf(tx.state, rollout).find(({ step, back }) => step === 'updated' && mustBeBack(back));
   const left = change.leftover?.message ?? (stuck && `host ${stuck.host} still runs its system`);
   const rest = change.takesBack === undefined ? '' : restText(tx, follow);
-  const message = `${change.failure}${rest}${left === undefined ? '' : `. Not everything is back: ${left}`}`;
+  const message = `${change.failure}${rest}${left === undefined ? '' : `. Not everything was rolled back: ${left}`}`;
   const after = { ...follow, hosts };
   const lags = areHostsDone ? lagsAfter(tx, after) : lagsOf(tx.state, after);
   const partial = change.takesBack && true;
@@ -187,6 +187,6 @@ export function replaced(tx: Transaction, follow: Follow, why: string): Follow {
   const hosts = hostsAfter(tx, follow, false);
   abortRollout(tx, follow);
   if (change.catchesUp) return caughtUp(tx, follow);
-  const message = hasBegun(follow) ? `it had begun, and ${why}` : why;
+  const message = hasBegun(follow) ? `its deployment had begun, and ${why}` : why;
   return ended(tx, { ...withStrays(follow, arrivedIn(follow)), hosts }, { ...change, result: 'replaced', message });
 }

@@ -67,7 +67,7 @@ function dropOwnKey(tx: Transaction, { name, key }: Follow): void {
 
 function lockRefusal({ rollout }: FollowSettings): Verdict | undefined {
   if (rollout.lock !== undefined || rollout.lockSlots === undefined) return undefined;
-  return no(ERROR_CODES.invalid, 'the number of slots belongs to a lock: name the lock as well');
+  return no(ERROR_CODES.invalid, 'a number of slots needs a lock: name the lock as well');
 }
 
 /** `followCreate`. */
@@ -158,7 +158,9 @@ export function applyFollowDelete(tx: Transaction, follow: Follow): Verdict {
   abortRollout(tx, follow);
   dropOwnKey(tx, follow);
   tx.delete(follow);
-  const left = hasBegun(follow) ? `, and commit ${shortCommit(follow.base ?? '')} stays where it has arrived` : '';
+  const left = hasBegun(follow)
+    ? `, and commit ${shortCommit(follow.base ?? '')} stays where it is already deployed`
+    : '';
   tx.event(aboutFollow(follow), 'Deleted', `deleted${left}`);
   return done();
 }
@@ -167,7 +169,7 @@ export function applyFollowDelete(tx: Transaction, follow: Follow): Verdict {
 export function applyFollowPause(tx: Transaction, follow: Follow): Verdict {
   if (follow.paused) return unchanged();
   tx.put({ ...follow, paused: true, pausedAtMs: inForce(tx.state, UNATTENDED_SINCE) ? tx.atMs : undefined });
-  tx.event(aboutFollow(follow), 'Paused', 'no further commit, host or guest begins');
+  tx.event(aboutFollow(follow), 'Paused', 'no further commit is deployed, and no further host or guest is updated');
   return done();
 }
 
@@ -181,7 +183,11 @@ export function applyFollowResume(tx: Transaction, follow: Follow): Verdict {
     abortRollout(tx, follow);
     tx.put({ ...follow, ...resumed, change: undefined, head: undefined, retries: true, trouble: undefined });
   }
-  tx.event(aboutFollow(follow), 'Resumed', goesOn ? 'its commit goes on' : 'the head of the branch is deployed next');
+  tx.event(
+    aboutFollow(follow),
+    'Resumed',
+    goesOn ? 'the deployment of its commit continues' : 'the head of the branch is deployed next',
+  );
   return done();
 }
 

@@ -67,7 +67,7 @@ function ofSet(state: ClusterState, set: VmSet, { revision }: Watched): Holding 
   // A member that is on trial may still fail the commit.
   const stuck = causes.includes(undefined) ? undefined : causes[0];
   const why = stuck === undefined ? '' : `: ${whatSetWaitsFor(set, progress)}`;
-  return { hasFailed: false, stuck, message: `set ${set.name} has ${open} VMs to go${why}` };
+  return { hasFailed: false, stuck, message: `set ${set.name} has ${open} VMs left to update${why}` };
 }
 
 function ofObject(state: ClusterState, watched: Watched, index: number): Holding | undefined {

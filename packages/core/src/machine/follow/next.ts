@@ -239,7 +239,7 @@ function nextInPhase(state: ClusterState, follow: Changing): Next {
     case 'hostsBack': {
       const rollout = rolloutOf(state, change);
       const isOver = rollout === undefined || isFinished(rollout);
-      return isOver ? { type: 'returned' } : wait('hosts', `rollout ${rollout.name} takes the hosts back`);
+      return isOver ? { type: 'returned' } : wait('hosts', `rollout ${rollout.name} rolls the hosts back`);
     }
   }
 }

@@ -33,7 +33,7 @@ type ControlOf<T extends FollowControl['type']> = Extract<FollowControl, { type:
 
 /** The refusal of a step or request that comes too late. */
 export function movedOn(name: string): Verdict {
-  return no(ERROR_CODES.conflict, `follow ${name} has moved on`, { name });
+  return no(ERROR_CODES.conflict, `follow ${name} has changed in the meantime`, { name });
 }
 
 function changeOf(tx: Transaction, follow: Follow, { commit, subject }: NamedCommit, plan: CommitPlan): Change {

@@ -34,7 +34,7 @@ interface Tried extends Effects {
 /** Why an object must not go back; undefined when it may. */
 function whyStays({ item, before, deletes, isRebuilt }: Tried): string | undefined {
   const stays = `${item.kind} ${item.name} stays as it is, because`;
-  if (deletes) return `${stays} going back would delete data`;
+  if (deletes) return `${stays} a rollback would delete data`;
   // The new programs may have converted its data.
   const keeps = isRebuilt && before?.kind === 'vmset' && before.onFailure === 'keep';
   return keeps ? `${stays} its onFailure is keep` : undefined;

@@ -36,7 +36,7 @@ t.test('a source must have had the state of the majority', async (t) => {
   t.match(resync(cluster, 'n4', 'n9'), /^N3X_NOT_FOUND host n9/);
   t.match(resync(cluster, 'n4', 'n4'), /^N3X_REFUSED .* its own source/);
   t.match(resync(cluster, 'n4', 'n5'), /^N3X_REFUSED .* n5 is not known to have/);
-  t.match(resync(cluster, 'n4', 'n6'), /^N3X_REFUSED .* n6 is no server/);
+  t.match(resync(cluster, 'n4', 'n6'), /^N3X_REFUSED .* n6 is not a server/);
   t.match(resync(cluster, 'n6'), /^N3X_REFUSED .* host resync n4/);
   t.same(resync(cluster, 'n4', 'n3'), [3, 1, 2]);
   cluster.apply(compared([1, 2, 5], [3]));

@@ -85,7 +85,7 @@ function sourceProblem(state: ClusterState, host: Host, from: Host | undefined):
       : `no majority says which state is right: bring missing servers back, or ${choose}`;
   }
   if (from.id === host.id) return 'it cannot be its own source: name another server';
-  if (!isServer(from)) return `${from.name} is no server: name a server, see \`n3xctl host list\``;
+  if (!isServer(from)) return `${from.name} is not a server: name a server, see \`n3xctl host list\``;
   if (!from.reachable) return `${from.name} is unreachable: bring it back, or name another server`;
   if (from.divergence?.resync !== undefined) return `${from.name} waits for a fresh state itself: wait for that`;
   if (witnesses.length === 0 || witnesses.includes(from)) return undefined;

@@ -39,7 +39,7 @@ t.test('a drain cordons, and lets only so many go at a time', (t) => {
   });
   t.match(drain(cluster), { ok: true, changed: false });
   t.match([move(cluster, 'a'), move(cluster, 'b')], [{ ok: true }, { ok: true }]);
-  const third = { error: { message: 'VM c waits: 2 of host n1 are on their way already' } };
+  const third = { error: { message: 'VM c waits: 2 VMs are already moving off host n1' } };
   t.match(move(cluster, 'c'), third);
   t.match(drain(cluster, 3), { ok: true, changed: true }, 'it may be asked for again with another limit');
   t.match(move(cluster, 'c'), { ok: true });
@@ -68,7 +68,7 @@ t.test('an end of a drain keeps what still runs, and lets what stops go on', (t)
     const host = cluster.state.hostByName('n1');
     if (end === 'deadline') t.match(host, { drain: { outcome: 'expired', message: 'late' }, cordonedSinceMs: Number });
     else t.notOk(host?.drain ?? host?.cordonedSinceMs);
-    t.match(move(cluster, 'c'), { error: { message: /is not to be emptied any more/ } });
+    t.match(move(cluster, 'c'), { error: { message: /is no longer being drained/ } });
     t.same(checkInvariants(cluster.state), []);
   }
   t.end();

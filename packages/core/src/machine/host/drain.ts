@@ -27,12 +27,12 @@ export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'
   if (host === undefined) return notFound('host', command.name, HINT);
   const values = { hostId: host.id };
   if (host.membership === 'leaving') {
-    return no(ERROR_CODES.refused, `host ${host.name} is leaving the cluster: it has nothing to be drained`, {
+    return no(ERROR_CODES.refused, `host ${host.name} is leaving the cluster: there is nothing to drain`, {
       name: host.name,
     });
   }
   if (isOff === true && (host.reachable || host.trouble !== undefined)) {
-    return no(ERROR_CODES.refused, `host ${host.name} is heard from, so it is not off: leave out --host-is-off`, {
+    return no(ERROR_CODES.refused, `host ${host.name} is reachable, so it is not off: leave out --host-is-off`, {
       name: host.name,
     });
   }
@@ -99,7 +99,7 @@ export function applyHostUndrain(tx: Transaction, command: HostCommand<'hostUndr
 export function applyHostDrainNote(tx: Transaction, command: HostCommand<'hostDrainNote'>): Verdict {
   const { hostId, index, outcome } = command;
   const host = tx.state.host(hostId);
-  if (host === undefined) return notFound('host', String(hostId), 'it is no member');
+  if (host === undefined) return notFound('host', String(hostId), 'it is not a member');
   const before = host.drain;
   // The note is about an earlier drain, or one that has ended.
   if (before === undefined || before.index !== index || !isDraining(before)) return unchanged();
@@ -122,7 +122,7 @@ export function applyHostDrainNote(tx: Transaction, command: HostCommand<'hostDr
   switch (outcome) {
     case undefined:
       if (message !== '') tx.event(aboutHost(host), 'DrainWaits', message);
-      else if (before.outcome !== undefined) tx.event(aboutHost(host), 'DrainGoesOn', 'VMs are moved off again');
+      else if (before.outcome !== undefined) tx.event(aboutHost(host), 'DrainGoesOn', 'the drain continues');
       break;
     case 'drained':
       tx.event(aboutHost(host), 'Drained', message);

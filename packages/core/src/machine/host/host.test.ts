@@ -103,7 +103,7 @@ t.test('leaving', (t) => {
   t.match(leave('n1'), { ok: false, error: { code: 'N3X_REFUSED', message: /only host/ } });
   t.match(leave('n9'), { ok: false, error: { code: 'N3X_NOT_FOUND' } });
   cluster.apply(join({ settings: sampleSettings({ role: 'agent' }) }));
-  t.match(leave('n1'), { ok: false, error: { code: 'N3X_REFUSED', message: /last that may vote/ } });
+  t.match(leave('n1'), { ok: false, error: { code: 'N3X_REFUSED', message: /is the last server/ } });
   cluster.join('n3');
   cluster.create('web');
   cluster.assign('web', 1);
@@ -137,21 +137,21 @@ t.test('no voter goes whom the quorum needs', async (t) => {
   const cluster = lab();
   lose(cluster, 3);
   const message =
-    'host n2 is needed: n3 is not heard from, and without n2 the other voters would be no quorum. Bring it back, or remove it with `n3xctl host remove` first';
+    'host n2 is needed: n3 is unreachable, and without n2 the other voters would have no quorum. Bring it back, or remove it with `n3xctl host remove` first';
   for (const refused of [cluster.apply({ type: 'hostLeave', name: 'n2' }), remove(cluster, 'n2', true)]) {
     t.match(refused, { ok: false, error: { code: 'N3X_REFUSED', message, details: { unreachable: ['n3'] } } });
   }
   t.match(cluster.apply({ type: 'hostLeave', name: 'n4' }), { ok: true }, 'one without a vote may');
   t.match(remove(cluster, 'n3'), { ok: true, changed: true });
   t.match(cluster.apply({ type: 'hostLeave', name: 'n2' }), { ok: true }, 'and now so may this one');
-  t.match(cluster.apply({ type: 'hostLeave', name: 'n1' }), { ok: false, error: { message: /last that may vote/ } });
+  t.match(cluster.apply({ type: 'hostLeave', name: 'n1' }), { ok: false, error: { message: /is the last server/ } });
 });
 
 t.test('the only voter goes when another is there to take over', async (t) => {
   const cluster = new SampleCluster();
   cluster.join('n2');
   lose(cluster, 2);
-  t.match(cluster.apply({ type: 'hostLeave', name: 'n1' }), { ok: false, error: { message: /n2 is not heard from/ } });
+  t.match(cluster.apply({ type: 'hostLeave', name: 'n1' }), { ok: false, error: { message: /n2 is unreachable/ } });
   cluster.apply({ type: 'hostReachable', hostId: 2, reachable: true });
   t.match(cluster.apply({ type: 'hostLeave', name: 'n1' }), { ok: true });
 });
@@ -226,7 +226,7 @@ t.test('role and labels are set by hand, and a report leaves them', async (t) =>
   t.match(set({ labels: many }), { ok: false, error: { code: 'N3X_REFUSED', message: /more than 32 labels/ } });
   t.match(set({}, 'n9'), { ok: false, error: { code: 'N3X_NOT_FOUND' } });
   for (const name of ['n2', 'n3', 'n4']) t.match(set({ role: 'agent' }, name), { ok: true });
-  t.match(set({ role: 'agent' }, 'n1'), { ok: false, error: { message: /n1 is the last that may vote/ } });
+  t.match(set({ role: 'agent' }, 'n1'), { ok: false, error: { message: /n1 is the last server/ } });
 });
 
 t.test('what is wanted of the cluster', async (t) => {
@@ -234,7 +234,10 @@ t.test('what is wanted of the cluster', async (t) => {
   const set = (settings: Partial<ClusterSettings>) => cluster.apply({ type: 'clusterSet', settings });
   t.match(cluster.state.cluster?.settings, { voters: 3, replaceAfterSeconds: 60 });
   t.match(set({ voters: 5 }), { ok: true, changed: true });
-  t.match(cluster.last.objectChanges[1]?.object, { reason: 'VotersWanted', message: '5 hosts shall vote, 3 before' });
+  t.match(cluster.last.objectChanges[1]?.object, {
+    reason: 'VotersWanted',
+    message: 'the number of voters changed from 3 to 5',
+  });
   t.match(set({ voters: 5 }), { ok: true, changed: false });
   t.match(set({ replaceAfterSeconds: 10 }), { ok: true, changed: true });
   t.match(cluster.state.cluster?.settings, { voters: 5, replaceAfterSeconds: 10 });

@@ -44,7 +44,7 @@ function tokenRefusal(
   command: Applicant,
 ): Verdict | undefined {
   if (token === undefined || !equalHashes(command.secretHash, token.secretHash)) {
-    return no(ERROR_CODES.tokenInvalid, `the join token is not one of this cluster, or was revoked: ${MAKE_ANOTHER}`);
+    return no(ERROR_CODES.tokenInvalid, `the join token is from another cluster, or was revoked: ${MAKE_ANOTHER}`);
   }
   if (token.forPeer !== undefined && (token.forPeer !== command.peerId || token.forName !== command.name)) {
     return no(ERROR_CODES.tokenInvalid, `the join token is only for the machine ${token.forName}: ${MAKE_ANOTHER}`);
@@ -78,7 +78,7 @@ function memberRefusal({ name, membership }: Host): Verdict | undefined {
   // It asks because it knows no cluster. So it has forgotten how it voted, and could vote twice in the same term.
   return no(
     ERROR_CODES.refused,
-    `host ${name} votes in this cluster and has lost its data: take it out with \`n3xctl host remove ${name}\` first, then join it as a new host`,
+    `host ${name} votes in this cluster and has lost its data: remove it with \`n3xctl host remove ${name}\` first, then join it as a new host`,
     { name },
   );
 }
@@ -118,7 +118,7 @@ export function joinRefusal(
   if (namesake !== undefined && namesake.membership === 'lost' && member === undefined) {
     return no(
       ERROR_CODES.conflict,
-      `the cluster has a host ${command.name} already, lost and with another key than this one: give it up with \`n3xctl host remove ${command.name}\`, or give this one another name in its configuration`,
+      `the cluster already has a lost host ${command.name} with a different key: remove it with \`n3xctl host remove ${command.name}\`, or give this one another name in its configuration`,
       { kind: 'host', name: command.name },
     );
   }
@@ -133,7 +133,7 @@ export function joinRefusal(
   if (!reads([low, high], cluster.commandFormat)) {
     return no(
       ERROR_CODES.version,
-      `the cluster writes commands of format ${cluster.commandFormat}, the host reads ${low} to ${high}: install the same n3x version on it`,
+      `the cluster uses command format ${cluster.commandFormat}, but the host supports ${low} to ${high}: install the same n3x version on it`,
       { format: cluster.commandFormat, reads: [low, high] },
     );
   }
@@ -222,7 +222,7 @@ export function applyHostReport(tx: Transaction, command: HostCommand<'hostRepor
     tx.event(aboutHost(host), 'PoolFailed', `cannot use its pool ${name}: ${failure.message}`, 'warning');
   }
   if (upgraded) tx.event(aboutHost(host), 'VersionChanged', `${host.facts?.n3xVersion} to ${command.facts.n3xVersion}`);
-  if (!asked) tx.event(aboutHost(host), 'ConfigurationChanged', 'reported other settings or addresses');
+  if (!asked) tx.event(aboutHost(host), 'ConfigurationChanged', 'reported changed settings or addresses');
   return done();
 }
 
@@ -263,10 +263,11 @@ export function applyHostReachable(tx: Transaction, command: HostCommand<'hostRe
   }
   const reachableSinceMs = host.reachable === reachable ? host.reachableSinceMs : tx.atMs;
   tx.put({ ...rest, reachable, reachableSinceMs, ...absence });
-  if (reachable) tx.event(aboutHost(host), 'HostBack', before === undefined ? 'heard from again' : 'keeps up again');
+  if (reachable)
+    tx.event(aboutHost(host), 'HostBack', before === undefined ? 'is reachable again' : 'keeps up with the log again');
   else if (trouble !== undefined) tx.event(aboutHost(host), 'HostBehind', TROUBLE_TEXT[trouble], 'warning');
   else if (host.guestsOff === true) tx.event(aboutHost(host), 'HostOff', 'has shut down');
-  else tx.event(aboutHost(host), 'HostLost', 'not heard from by the leader', 'warning');
+  else tx.event(aboutHost(host), 'HostLost', 'the leader cannot reach it', 'warning');
   return done();
 }
 
@@ -279,7 +280,7 @@ export function applyHostSet(tx: Transaction, command: HostCommand<'hostSet'>): 
   if (votes && role === 'agent' && mayVote(tx, host).length === 0) {
     return no(
       ERROR_CODES.refused,
-      `host ${host.name} is the last that may vote: join another, or give one that is an agent the role auto, before it becomes an agent`,
+      `host ${host.name} is the last server: join another, or give an agent the role auto, before this host becomes an agent`,
       { name: host.name },
     );
   }
@@ -299,7 +300,7 @@ export function applyHostSet(tx: Transaction, command: HostCommand<'hostSet'>): 
     ...(cordoned && drain !== undefined ? { drain } : {}),
   };
   if (Object.keys(hostLabels(next)).length > LABELS_MAX) {
-    return no(ERROR_CODES.refused, `host ${host.name} would have more than ${LABELS_MAX} labels: take some away`, {
+    return no(ERROR_CODES.refused, `host ${host.name} would have more than ${LABELS_MAX} labels: remove some`, {
       name: host.name,
     });
   }
@@ -314,8 +315,7 @@ export function applyHostSet(tx: Transaction, command: HostCommand<'hostSet'>): 
   if (!same(hostLabels(host), hostLabels(next)))
     tx.event(aboutHost(host), 'LabelsChanged', labelsText(hostLabels(next)));
   if (isKept) tx.event(aboutHost(host), 'Cordoned', 'stays cordoned after its rollout');
-  if (!isCordonedAsBefore && cordoned)
-    tx.event(aboutHost(host), 'Cordoned', 'takes no more VMs; those that it has stay');
+  if (!isCordonedAsBefore && cordoned) tx.event(aboutHost(host), 'Cordoned', 'takes no new VMs; its current VMs stay');
   if (!isCordonedAsBefore && !cordoned) tx.event(aboutHost(host), 'Uncordoned', 'takes VMs again');
   return done({ hostId: host.id });
 }

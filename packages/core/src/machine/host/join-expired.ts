@@ -23,7 +23,7 @@ export function applyHostJoinExpired(tx: Transaction, { hostId }: HostCommand<'h
     exposeSecrets(tx, host);
     tx.delete(host);
   }
-  const message = 'was let in and did not come: its join is taken back, and its token may be used again';
+  const message = 'was admitted but never connected: its join is cancelled, and its token may be used again';
   tx.event({ kind: 'host', name: host.name }, 'JoinExpired', message, 'warning');
   return done();
 }

@@ -52,7 +52,7 @@ function departureRefusal(tx: Transaction, host: Host): Verdict | undefined {
   if (left.length === 0) {
     return no(
       ERROR_CODES.refused,
-      `host ${name} is the last that may vote: join a server, or give an agent the role auto, before it goes`,
+      `host ${name} is the last server: join another, or give an agent the role auto, before this host leaves`,
       { name },
     );
   }
@@ -67,7 +67,7 @@ function departureRefusal(tx: Transaction, host: Host): Verdict | undefined {
   const one = down.length === 1;
   return no(
     ERROR_CODES.refused,
-    `host ${name} is needed: ${firstFew(down, SHOWN)} ${one ? 'is' : 'are'} not heard from, and without ${name} the other voters would be no quorum. Bring ${one ? 'it' : 'them'} back, or remove ${one ? 'it' : 'them'} with \`n3xctl host remove\` first`,
+    `host ${name} is needed: ${firstFew(down, SHOWN)} ${one ? 'is' : 'are'} unreachable, and without ${name} the other voters would have no quorum. Bring ${one ? 'it' : 'them'} back, or remove ${one ? 'it' : 'them'} with \`n3xctl host remove\` first`,
     { name, unreachable: down.slice(0, KEPT) },
   );
 }
@@ -159,14 +159,14 @@ export function applyHostRemove(tx: Transaction, command: HostCommand<'hostRemov
   if (host.reachable && !command.force) {
     return no(
       ERROR_CODES.refused,
-      `host ${name} is up: let it leave with \`n3xctl cluster leave ${name}\`. Removal is for a host that is lost; --force removes this one all the same, and what runs on it goes on there unsupervised`,
+      `host ${name} is up: let it leave with \`n3xctl cluster leave ${name}\`. Removal is for a host that is lost; --force removes this one anyway, and its VMs keep running there unmanaged`,
       { name },
     );
   }
   const refusal = departureRefusal(tx, host);
   if (refusal !== undefined) return refusal;
   startLeaving(tx, inForce(tx.state, 4) ? { ...host, removed: 'givenUp' } : host);
-  const given = `given up${host.reachable ? ' although it is heard from' : ''}`;
+  const given = `given up${host.reachable ? ' although it is reachable' : ''}`;
   tx.event(aboutHost(host), 'Removing', `${given}; ${fateText(tx, host)}`, 'warning');
   exposeSecrets(tx, host);
   return done(values);
@@ -181,7 +181,7 @@ function fateText(tx: Transaction, host: Host): string {
   const parts: string[] = [];
   if (moving.length > 0)
     parts.push(
-      `its VMs go elsewhere: ${firstFew(
+      `its VMs move to other hosts: ${firstFew(
         moving.map(({ name }) => name),
         SHOWN,
       )}`,
@@ -201,7 +201,7 @@ function abandon(tx: Transaction, vm: Vm, host: Host): void {
   const about = { kind: 'vm', name: vm.name } as const;
   if (vm.deleting) {
     removeVm(tx, vm);
-    tx.event(about, 'Deleted', `went with host ${host.name}`);
+    tx.event(about, 'Deleted', `was lost with host ${host.name}`);
     return;
   }
   const hasData = vmVolumes(vm).some(({ created }) => created) || vm.home !== undefined;
@@ -233,7 +233,7 @@ export function applyHostRemoved(tx: Transaction, command: HostCommand<'hostRemo
   const vms = [...tx.state.vmsOnHost(host.id)].sort((a, b) => (a.name < b.name ? -1 : 1));
   const leased = vms.filter(({ spec }) => isFenced(spec));
   if (leased.length > 0) {
-    const message = `host ${host.name} may still run VMs under a lease: it is out once that has ended`;
+    const message = `host ${host.name} may still run VMs under a lease: it is removed once the lease has expired`;
     return no(ERROR_CODES.refused, message, { name: host.name, vms: leased.slice(0, KEPT).map(({ name }) => name) });
   }
   giveUpMovesTo(tx, host);

@@ -28,7 +28,7 @@ export function cutObstacle(state: ClusterState, host: Host): string | undefined
   }
   // In an orderly shutdown it would pass its vote on.
   if ([...state.hosts()].every((one) => (one.membership === 'voter') === (one.id === id)))
-    return `${name} is the only voter, so the cluster would stop: shut it down in order`;
+    return `${name} is the only voter, so the cluster would stop: shut it down cleanly`;
   const obstacle = rebootObstacle(state, host);
   return obstacle && `${obstacle}; try again later`;
 }

@@ -28,11 +28,14 @@ t.test('nothing fails over from a host while the longer lease of its restart sta
   t.match(restarting(), { index: promised.index, bootId: 'b1', holdMs: 56_490, waitMs: 63_010 });
   t.match(cluster.state.lastEvent, {
     reason: 'Restarting',
-    message: 'n3xd stops, as for an upgrade: its VMs run on, and go elsewhere if it is not back within 64 s',
+    message:
+      'n3xd stops, for example for an upgrade: its VMs keep running, and fail over if it is not back within 64 s',
   });
   t.match(cluster.apply(failover), {
     ok: false,
-    error: { message: 'VM web may run on while n2 restarts its n3xd: it fails over once that is overdue' },
+    error: {
+      message: 'VM web may keep running while n2 restarts its n3xd: it fails over if the restart takes too long',
+    },
   });
   t.match(over(promised.index - 1), { ok: true, changed: false }, 'of another promise');
   t.ok(restarting());
@@ -87,17 +90,17 @@ t.test('the setting goes with the leases, and 0 is for none', (t) => {
     ok: false,
     error: {
       message:
-        'a restart lease of 6 s is no longer than the 6 s that a lease lasts anyhow: raise restart-lease, or set it to 0 for none',
+        'a restart lease of 6 s is no longer than the 6 s of a normal lease: raise restart-lease, or set it to 0 for none',
     },
   });
   t.match(set(0), { ok: true, changed: true });
   t.match(cluster.state.lastEvent, {
     reason: 'RestartLeaseChanged',
-    message: 'n3xd may take 0 s to restart, 60 s before',
+    message: 'n3xd may take 0 s to restart (was 60 s)',
   });
   t.match(cluster.apply({ type: 'hostRestarting', hostId: 1, bootId: 'b1' }), {
     ok: false,
-    error: { code: 'N3X_REFUSED', message: 'host n1 is given no lease to restart: restart-lease is 0' },
+    error: { code: 'N3X_REFUSED', message: 'host n1 gets no restart lease: restart-lease is 0' },
   });
   t.match(cluster.apply({ type: 'hostRestarting', hostId: 9, bootId: 'b1' }), { error: { code: 'N3X_NOT_FOUND' } });
   t.end();

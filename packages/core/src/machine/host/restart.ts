@@ -13,13 +13,19 @@ import type { HostCommand } from './commands.ts';
 
 /** The reason and the text of the event about a promise, which the time of the lease follows. */
 const PROMISES: Readonly<Record<RestartCause | 'restart', readonly [string, string]>> = {
-  restart: ['Restarting', 'n3xd stops, as for an upgrade: its VMs run on, and go elsewhere if it is not back within'],
+  restart: [
+    'Restarting',
+    'n3xd stops, for example for an upgrade: its VMs keep running, and fail over if it is not back within',
+  ],
   shutdown: [
     'ShuttingDown',
-    'the host shuts down: VMs that need not wait for it go elsewhere once their guests are off, or after',
+    'the host shuts down: VMs that need not wait for it fail over once their guests are off, or after',
   ],
-  switch: ['LeaseExtended', 'it activates another system: its VMs run on, even if it is cut off for up to'],
-  quorum: ['LeaseExtended', 'hosts go down that the quorum needs: its VMs run on without a quorum for up to'],
+  switch: ['LeaseExtended', 'it activates another system: its VMs keep running, even if it is cut off for up to'],
+  quorum: [
+    'LeaseExtended',
+    'hosts that the quorum needs are going down: its VMs keep running without a quorum for up to',
+  ],
 };
 
 /** The longest time that a fenced guest of the host may take to shut down, including the wait for its successors. */
@@ -42,7 +48,7 @@ export function applyHostRestarting(
   const stops = cause === 'shutdown' || cause === 'quorum';
   const limits = restartLimits(cluster.settings, stops ? stopSecondsOn(tx, hostId) : undefined);
   if (limits === undefined) {
-    return no(ERROR_CODES.refused, `host ${host.name} is given no lease to restart: restart-lease is 0`, {
+    return no(ERROR_CODES.refused, `host ${host.name} gets no restart lease: restart-lease is 0`, {
       name: host.name,
     });
   }
@@ -78,14 +84,14 @@ export function applyHostRestartOver(
     const { shutdownIndex, guestsOff: _, ...up } = rest;
     tx.put(up);
     const wasAway = shutdownIndex !== undefined || restarting?.cause === undefined;
-    if (wasAway) tx.event(aboutHost(host), 'Restarted', 'n3xd is back, and renews its lease as ever');
+    if (wasAway) tx.event(aboutHost(host), 'Restarted', 'n3xd is back, and renews its lease normally');
     return done();
   }
   if (restarting === undefined) return unchanged();
   tx.put(cause === 'off' ? { ...rest, guestsOff: true } : rest);
-  if (cause === 'off') tx.event(aboutHost(host), 'GuestsOff', 'all its guests have ended');
+  if (cause === 'off') tx.event(aboutHost(host), 'GuestsOff', 'all its guests have stopped');
   else {
-    const message = `n3xd was to be back within ${secondsText(restarting.waitMs)}, and its longer lease has run out`;
+    const message = `n3xd was not back within ${secondsText(restarting.waitMs)}, and its extended lease has expired`;
     tx.event(aboutHost(host), 'RestartOverdue', message, 'warning');
   }
   return done();

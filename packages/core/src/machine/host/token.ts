@@ -24,7 +24,7 @@ export function applyTokenCreate(tx: Transaction, command: HostCommand<'tokenCre
     return no(ERROR_CODES.conflict, `join token ${id} exists: make one with another id`, { kind: 'token', name: id });
   }
   if (expiresAtMs <= tx.atMs) {
-    return no(ERROR_CODES.invalid, 'the join token would expire at once: give it a longer life', {
+    return no(ERROR_CODES.invalid, 'the join token would expire immediately: give it a longer lifetime', {
       issues: [{ path: 'expiresAtMs', message: 'is in the past' }],
     });
   }
@@ -44,7 +44,11 @@ export function applyTokenCreate(tx: Transaction, command: HostCommand<'tokenCre
     expiresAtMs,
     modifiedIndex: tx.index,
   });
-  tx.event({ kind: 'token', name: id }, 'TokenCreated', role === undefined ? 'made' : `made, for a host as ${role}`);
+  tx.event(
+    { kind: 'token', name: id },
+    'TokenCreated',
+    role === undefined ? 'made' : `created for a host with the role ${role}`,
+  );
   return done();
 }
 

@@ -79,7 +79,7 @@ export function mismatchOf({ name, content, system }: Image, { volume }: ImageUs
 
 /** The text for a volume from an image in a mirrored pool, before command format 7. */
 export function mirroredText(volume: string, pool: string): string {
-  return `volume ${volume} cannot begin as an image, because the pool ${pool} is mirrored: ${OLD_HOSTS_TEXT}`;
+  return `volume ${volume} cannot be created from an image, because the pool ${pool} is mirrored: ${OLD_HOSTS_TEXT}`;
 }
 
 /** Why a project cannot have one more image. */

@@ -116,7 +116,7 @@ t.test('no more holders than slots', (t) => {
       details: { holders: ['a', 'b'], waiters: 0 },
     },
   });
-  t.match(lab.acquire('c', { slots: 3 }), { error: { code: 'N3X_CONFLICT', message: /has slots: 2, asked for 3/ } });
+  t.match(lab.acquire('c', { slots: 3 }), { error: { code: 'N3X_CONFLICT', message: /has a slot count of 2, not 3/ } });
   lab.acquire('c', { slots: 2 });
   lab.acquire('d');
   lab.release('a', 2);
@@ -148,7 +148,7 @@ t.test('a session ends only for the renewal that it was counted from', (t) => {
   const lab = new Lab();
   lab.acquire('a');
   lab.renew('a', 2);
-  t.match(lab.expire('a', 2), { ok: false, error: { code: 'N3X_CONFLICT', message: /moved on since index 2/ } });
+  t.match(lab.expire('a', 2), { ok: false, error: { code: 'N3X_CONFLICT', message: /has changed since index 2/ } });
   lab.acquire('b');
   t.match(lab.expire('a'), { ok: true });
   t.same(lab.events, ['LockExpired', 'LockAcquired']);
@@ -172,14 +172,14 @@ t.test('a hold is broken with a reason, which the history keeps', (t) => {
   lab.acquire('a', { slots: 2 });
   lab.acquire('b');
   lab.acquire('c');
-  t.match(breaks(), { error: { code: 'N3X_REFUSED', message: /held by a, b: say whose/ } });
+  t.match(breaks(), { error: { code: 'N3X_REFUSED', message: /held by a, b: name the holder/ } });
   t.match(breaks({ holder: 'z' }), { error: { code: 'N3X_CONFLICT', message: /not held by z but by a, b/ } });
   t.match(breaks({ holder: 'a', token: 99 }), { error: { code: 'N3X_CONFLICT' } });
   t.match(breaks({ holder: 'a' }), { ok: true, values: { holder: 'a', token: 3 } });
   t.match(lab.last.objectChanges.find(({ kind }) => kind === 'event')?.object, {
     reason: 'LockBroken',
     severity: 'warning',
-    message: 'the hold of a, token 3, was broken: its host burnt down',
+    message: 'the claim of a, token 3, was broken: its host burnt down',
   });
   t.match(lab.shape, /^b:4 c:\d+$/);
   t.match(lab.renew('a', 3), { error: { code: 'N3X_LOCK_LOST' } });
@@ -198,7 +198,9 @@ t.test('queues and locks are bounded', (t) => {
   const acquire = (holder: string, name: string) =>
     lab.apply({ type: 'lockAcquire', name, holder, reason: '', ttlMs: 5_000, wait: true });
   for (let i = 0; i <= LOCK_WAITERS_MAX; i++) t.ok(acquire(`h${i}`, 'deploy').ok);
-  t.match(acquire('late', 'deploy'), { error: { code: 'N3X_REFUSED', message: /has 128 waiting, the most/ } });
+  t.match(acquire('late', 'deploy'), {
+    error: { code: 'N3X_REFUSED', message: /has 128 waiters, which is the limit/ },
+  });
   for (let i = 1; i < LOCK_LIMIT; i++) acquire('h', `l${i}`);
   t.equal(lab.state.table('lock').size, LOCK_LIMIT);
   t.match(acquire('h', 'one-more'), { error: { code: 'N3X_REFUSED', message: /4096 locks are in use/ } });

@@ -24,8 +24,8 @@ function whoseRollout(name: string, claim: LockHold | LockWaiter): Verdict | und
   if (!('rollout' in claim) || claim.rollout === undefined) return undefined;
   const { rollout, holder } = claim;
   const message =
-    `lock ${name}: rollout ${rollout} has the slot of ${holder} until the host is through. ` +
-    `\`n3xctl rollout status ${rollout}\` shows how far it is; if the host is lost, remove it from the cluster`;
+    `lock ${name}: rollout ${rollout} has the slot of ${holder} until the host is updated. ` +
+    `\`n3xctl rollout status ${rollout}\` shows its progress; if the host is lost, remove it from the cluster`;
   return no(ERROR_CODES.refused, message, { kind: 'lock', name, holder, rollout });
 }
 
@@ -114,7 +114,7 @@ export function applyLockAcquire(tx: Transaction, command: LockCommand<'lockAcqu
   if (lock.waiters.length >= LOCK_WAITERS_MAX) {
     return no(
       ERROR_CODES.refused,
-      `lock ${name} has ${LOCK_WAITERS_MAX} waiting, the most there may be: try again later`,
+      `lock ${name} has ${LOCK_WAITERS_MAX} waiters, which is the limit: try again later`,
       facts,
     );
   }
@@ -141,7 +141,7 @@ export function applyLockRelease(tx: Transaction, command: LockCommand<'lockRele
   const refusal = whoseRollout(name, claim);
   if (refusal !== undefined) return refusal;
   if ('token' in claim) tx.event(aboutLock(name), 'LockReleased', `by ${holder}, token ${claim.token}`);
-  else tx.event(aboutLock(name), 'LockGivenUp', `${holder} waits no more`);
+  else tx.event(aboutLock(name), 'LockGivenUp', `${holder} no longer waits`);
   withdraw(tx, lock, claim.ticket);
   return done();
 }
@@ -167,7 +167,11 @@ function toBreak(lock: Lock, command: LockCommand<'lockBreak'>): LockHold | Lock
       facts,
     );
   }
-  return no(ERROR_CODES.refused, `lock ${name} is held by ${holdersText(lock)}: say whose hold to break`, facts);
+  return no(
+    ERROR_CODES.refused,
+    `lock ${name} is held by ${holdersText(lock)}: name the holder whose claim to break`,
+    facts,
+  );
 }
 
 /** `lockBreak`. */
@@ -179,7 +183,8 @@ export function applyLockBreak(tx: Transaction, command: LockCommand<'lockBreak'
   if ('ok' in claim) return claim;
   const refusal = whoseRollout(name, claim);
   if (refusal !== undefined) return refusal;
-  const what = 'token' in claim ? `the hold of ${claim.holder}, token ${claim.token}` : `the wait of ${claim.holder}`;
+  const what =
+    'token' in claim ? `the claim of ${claim.holder}, token ${claim.token}` : `the queued claim of ${claim.holder}`;
   tx.event(aboutLock(name), 'LockBroken', `${what}, was broken: ${reason}`, 'warning');
   withdraw(tx, lock, claim.ticket);
   return done({ holder: claim.holder, token: 'token' in claim ? claim.token : claim.ticket });
@@ -195,7 +200,7 @@ export function applyLockExpire(tx: Transaction, command: LockCommand<'lockExpir
   if (lock === undefined || !isCounted || claim?.renewedIndex !== renewedIndex) {
     return no(
       ERROR_CODES.conflict,
-      `lock ${name}: the claim with ticket ${ticket} has moved on since index ${renewedIndex}`,
+      `lock ${name}: the claim with ticket ${ticket} has changed since index ${renewedIndex}`,
       {
         kind: 'lock',
         name,

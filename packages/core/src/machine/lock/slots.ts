@@ -29,13 +29,13 @@ export function holdersText(lock: Lock): string {
 /** Why no further lock can be used, in one line; undefined when one can. */
 export function whyNoNewLock(state: ClusterState, name: string): string | undefined {
   if (state.table('lock').size < LOCK_LIMIT) return undefined;
-  return `lock ${name} cannot be had: ${LOCK_LIMIT} locks are in use, the most there may be`;
+  return `lock ${name} cannot be acquired: ${LOCK_LIMIT} locks are in use, which is the limit`;
 }
 
 /** Why a lock has another number of slots than `slots`, in one line; undefined when it has not. */
 export function whyOtherSlots(lock: Lock | undefined, slots: number | undefined): string | undefined {
   if (lock === undefined || slots === undefined || slots === lock.slots) return undefined;
-  return `lock ${lock.name} has slots: ${lock.slots}, asked for ${slots}. Ask for as many or leave it open, or wait until it is free`;
+  return `lock ${lock.name} has a slot count of ${lock.slots}, not ${slots}. Ask for the same count or for none, or wait until the lock is free`;
 }
 
 /** A new lock without holders. */
@@ -111,6 +111,6 @@ export function freeSlot(tx: Transaction, { spec }: Rollout, { rollout, hostId, 
   const lock = spec.lock === undefined ? undefined : tx.state.table('lock').get(spec.lock);
   const hold = lock?.holders.find((one) => one.rollout === rollout && one.hostId === hostId);
   if (lock === undefined || hold === undefined) return;
-  tx.event(aboutLock(lock.name), 'LockReleased', `by rollout ${rollout}: ${host} is through, token ${hold.token}`);
+  tx.event(aboutLock(lock.name), 'LockReleased', `by rollout ${rollout}: ${host} is done, token ${hold.token}`);
   withdraw(tx, lock, hold.ticket);
 }

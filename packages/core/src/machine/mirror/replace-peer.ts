@@ -61,7 +61,7 @@ export function applyVolumeReplacePeer(tx: Transaction, { uid, host }: MirrorCom
   const problem = all.map((one) => problemOf(state, one)).find(Boolean);
   const owner = state.host(volume.place?.hostId);
   if (problem !== undefined || owner === undefined) return refuse(problem ?? 'it has no host');
-  if (named?.id === owner.id) return refuse(`${owner.name} has its first image: name another host`);
+  if (named?.id === owner.id) return refuse(`${owner.name} has its primary image: name another host`);
   const lacking = all.filter(({ link }) => link.peer?.hostId !== named?.id);
   const hosts = named === undefined ? openHosts(state).filter(({ id }) => id !== peer.hostId) : [named];
   const next = choose(state, hosts, lacking, vm, owner);

@@ -82,7 +82,7 @@ export function moveMirrored(tx: Transaction, volume: StoredVolume, link: Volume
       link.peer === undefined ? `a host with the Ceph pool ${pool}` : `${link.peer.host}, while it is in sync,`;
     return refuse(`it is mirrored, so only ${only} can take it over`);
   }
-  if (!host.reachable) return refuse('that host is not heard from');
+  if (!host.reachable) return refuse('that host is unreachable');
   tx.put(takeOver(tx, volume, host));
   return done({ hostId: host.id });
 }

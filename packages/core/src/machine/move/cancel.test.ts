@@ -34,7 +34,7 @@ t.test('a move is taken back before its host has let go, and not after', (t) => 
   t.ok(web(cluster).moving);
   t.match(cluster.apply(cancel), { ok: true, changed: true });
   t.equal(web(cluster).moving, undefined);
-  t.match(cluster.state.lastEvent, { reason: 'MoveCancelled', message: 'stays on n1: its move was taken back' });
+  t.match(cluster.state.lastEvent, { reason: 'MoveCancelled', message: 'stays on n1: its move was cancelled' });
   t.equal(cluster.state.load(2).vcpu, 0, 'the room on its target is free again');
 
   const index = move(cluster);

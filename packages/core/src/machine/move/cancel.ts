@@ -33,6 +33,6 @@ export function applyVmMigrateCancel(
     const message = `VM ${name} moves because ${source.name} is ${what}, and would be moved again: end that with \`n3xctl host undrain ${source.name}\``;
     return no(ERROR_CODES.refused, message, { name, host: source.name });
   }
-  giveUp(tx, vm, 'its move was taken back');
+  giveUp(tx, vm, 'its move was cancelled');
   return done();
 }

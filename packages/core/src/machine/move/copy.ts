@@ -74,7 +74,9 @@ export function applyVmMoveCopied(tx: Transaction, command: MoveCommand<'vmMoveC
     const epoch = epochs.get(uid);
     if (!copied.has(uid) || (epoch !== undefined && epoch >= writer)) continue;
     const what =
-      epoch === undefined ? 'was not copied' : `was copied as of epoch ${epoch}, its newest data is of ${writer}`;
+      epoch === undefined
+        ? 'was not copied'
+        : `was copied at epoch ${epoch}, but its newest data is from epoch ${writer}`;
     // A retry would give the same result: the data on the host is older than expected, for example after a disk was
     // restored.
     return stay(`volume ${name} (${uid}) ${what}`);

@@ -138,7 +138,7 @@ t.test('a word about an earlier move is not believed', (t) => {
   lab.move('web', 3);
   lab.built(3);
   // The host has started the VM again in between, at the same epoch.
-  const gone = /^VM web was removed for a move that was given up since: it is not gone$/;
+  const gone = /^VM web was removed from its host for a move that has since been cancelled: the VM still exists$/;
   t.match(lab.apply({ ...late, moveIndex: first }), refusal(gone, 'N3X_CONFLICT'));
   t.match(lab.apply(late), refusal(gone, 'N3X_CONFLICT'));
   t.match(lab.apply({ ...late, moveIndex: lab.index() }), { ok: true, values: { hostId: 3 } });
@@ -171,31 +171,28 @@ t.test('why a VM does not move', (t) => {
   lab.put('web', 1);
   t.match(lab.move('web', 1), refusal(/^VM web is on n1 already$/));
   t.match(lab.move('web', 9), refusal(/^host 9 does not exist/, 'N3X_NOT_FOUND'));
-  t.match(lab.move('web', undefined), refusal(/^VM web runs: its move needs a target$/));
-  t.match(
-    lab.move('web', 2, 'migrate', 1),
-    refusal(/^VM web has moved on since .*: it is on n1 since/, 'N3X_CONFLICT'),
-  );
-  t.match(lab.move('web', 2, 'drain'), refusal(/^VM web stays: host n1 is not to be emptied any more$/));
+  t.match(lab.move('web', undefined), refusal(/^VM web is running, so its move needs a target host$/));
+  t.match(lab.move('web', 2, 'migrate', 1), refusal(/^VM web has changed since .*: it is on n1 since/, 'N3X_CONFLICT'));
+  t.match(lab.move('web', 2, 'drain'), refusal(/^VM web stays: host n1 is no longer being drained$/));
   lab.apply({ type: 'hostSet', name: 'n2', cordoned: true });
   t.match(lab.move('web', 2), refusal(/^VM web cannot go to n2: it is cordoned\. `n3xctl vm explain web` shows/));
   lab.put('data', 1, { source: { kind: 'inline', volumes: [{ name: 'd', sizeMib: 10 }] } });
   t.match(
     lab.move('data', 3, 'rebalance'),
-    refusal(/^VM data stays on n1: it has volumes, and no data is copied to even/),
+    refusal(/^VM data stays on n1: it has volumes, and rebalancing copies no data/),
   );
   lab.put('flake', 1, { source: { kind: 'flake', ref: 'path:/vms', attribute: 'web' } });
   t.match(lab.move('flake', 3), refusal(/^VM flake stays on n1: it may have data that only its host has/));
   lab.put('stays', 1, { failover: 'stay' });
-  t.match(lab.move('stays', 3, 'rebalance'), refusal(/^VM stays stays on n1: it is to stay on its host/));
+  t.match(lab.move('stays', 3, 'rebalance'), refusal(/^VM stays stays on n1: it must stay on its host/));
   t.match(lab.move('stays', 3), { ok: true }, 'a user may still say so');
   lab.apply({ type: 'vmDelete', name: 'web' });
-  t.match(lab.move('web', 3), refusal(/^VM web is being deleted: it moves nowhere$/));
+  t.match(lab.move('web', 3), refusal(/^VM web is being deleted, so it cannot move$/));
   lab.create('homeless');
-  t.match(lab.move('homeless', 2), refusal(/^VM homeless has moved on since .*: it has no host now/, 'N3X_CONFLICT'));
+  t.match(lab.move('homeless', 2), refusal(/^VM homeless has changed since .*: it has no host now/, 'N3X_CONFLICT'));
   lab.put('far', 3);
   lab.apply({ type: 'hostReachable', hostId: 3, reachable: false });
-  t.match(lab.move('far', 1), refusal(/^VM far cannot leave n3 in good order: the host is not heard from/));
+  t.match(lab.move('far', 1), refusal(/^VM far cannot leave n3 cleanly: the host is unreachable/));
   const stale = {
     type: 'vmMove',
     name: 'far',
@@ -237,6 +234,9 @@ t.test('a plan: what has moved on is left out', (t) => {
   t.match(result, { ok: true, values: { moved: 1, left: 1, reason: /^VM b is being deleted/ } });
   t.match(lab.vm('a').moving, { cause: 'rebalance', step: 'prepare' });
   const stale = moves.map((move) => ({ ...move, epoch: 1 }));
-  t.match(lab.apply({ type: 'clusterRebalance', moves: stale }), refusal(/has moved on/, 'N3X_CONFLICT'));
+  t.match(
+    lab.apply({ type: 'clusterRebalance', moves: stale }),
+    refusal(/has changed since its move was planned/, 'N3X_CONFLICT'),
+  );
   t.end();
 });

@@ -44,9 +44,9 @@ function refused(vm: Vm, text: string): Verdict {
 function drainRefusal(state: ClusterState, vm: Vm, host: Host, cause: MoveCause): Verdict | undefined {
   if (cause !== 'drain' && cause !== 'evacuate') return undefined;
   const { drain } = host;
-  if (!isDraining(drain)) return refused(vm, `stays: host ${host.name} is not to be emptied any more`);
+  if (!isDraining(drain)) return refused(vm, `stays: host ${host.name} is no longer being drained`);
   if (emptying(state, host.id) < drain.parallel) return undefined;
-  return refused(vm, `waits: ${drain.parallel} of host ${host.name} are on their way already`);
+  return refused(vm, `waits: ${drain.parallel} VMs are already moving off host ${host.name}`);
 }
 
 /**
@@ -64,7 +64,10 @@ function alreadyMoving(state: ClusterState, vm: Vm, command: MoveRequest): Verdi
   const { live } = moveOf(vm) ?? {};
   const isSameMode = command.way === undefined || (command.way === 'live' ? live?.only === true : live === undefined);
   if (live !== undefined && (command.mibPerSecond ?? live.mibPerSecond) !== live.mibPerSecond) {
-    return refused(vm, `moves already, with another bandwidth: end that with \`n3xctl vm migrate ${name} --cancel\``);
+    return refused(
+      vm,
+      `is already moving, with another bandwidth: cancel that with \`n3xctl vm migrate ${name} --cancel\``,
+    );
   }
   if (targetId !== undefined && moveTargetId(vm) === targetId && isSameMode) return unchanged({ hostId: targetId });
   const moves = vm.moving.cause === 'outgrown' ? 'leaves it' : `moves to ${hostNameOf(state, moveTargetId(vm))}`;
@@ -87,7 +90,7 @@ function sourceRefusal(
   const stays = staysPut(state, vm, cause);
   if (stays !== undefined) return refused(vm, `stays on ${source.name}: it ${stays.message}`);
   if (!source.reachable) {
-    return refused(vm, `cannot leave ${source.name} in good order: the host is not heard from. Bring it back first`);
+    return refused(vm, `cannot leave ${source.name} cleanly: the host is unreachable. Bring it back first`);
   }
   // For a group, the caller checks the limits of drains and sets.
   if (together !== undefined) return undefined;
@@ -100,8 +103,8 @@ function sourceRefusal(
 /** Why the move cannot do without a target. Only a stopped VM without volumes to copy needs none. */
 function noTargetRefusal(vm: Vm, targetId: number | undefined): Verdict | undefined {
   if (targetId !== undefined) return notFound('host', String(targetId), 'it left while the move was planned');
-  if (vm.power === 'running') return refused(vm, 'runs: its move needs a target');
-  if (volumesToCopy(vm, 0).length > 0) return refused(vm, 'has volumes: its move needs a target that takes them');
+  if (vm.power === 'running') return refused(vm, 'is running, so its move needs a target host');
+  if (volumesToCopy(vm, 0).length > 0) return refused(vm, 'has volumes, so its move needs a target host for them');
   return undefined;
 }
 
@@ -121,7 +124,7 @@ function targetRefusal(
   const against = misfits(vm, target, together === undefined ? loadsWithout(state, vm) : together.judge(vm));
   const isBound = cause === 'migrate' && against.some(({ rule }) => rule === 'near');
   const along = isBound
-    ? `; with those that it is to be near it moves by \`n3xctl vm migrate ${name} --together\``
+    ? `; to move it with the VMs that it must be near, run \`n3xctl vm migrate ${name} --together\``
     : '';
   const hint = `\`n3xctl vm explain ${name}\` shows where it fits${along}`;
   return unfit(vm, target, against, hint);
@@ -132,16 +135,17 @@ export function beginMove(tx: Transaction, command: MoveRequest, together?: Toge
   const { state } = tx;
   const { name, uid, epoch, cause, targetId } = command;
   const found = state.vm(name);
-  if (found === undefined || found.uid !== uid) return notFound('VM', name, 'it went while its move was planned');
+  if (found === undefined || found.uid !== uid)
+    return notFound('VM', name, 'it was deleted while its move was planned');
   const vm = atItsData(state, found);
   const { assignment } = vm;
   const source = assignment === null ? undefined : state.host(assignment.hostId);
   if (assignment === null || source === undefined || assignment.epoch !== epoch) {
     const where = source === undefined ? 'has no host now' : `is on ${source.name} since index ${assignment?.epoch}`;
-    const message = `VM ${name} has moved on since its move was planned: it ${where}. Plan again`;
+    const message = `VM ${name} has changed since its move was planned: it ${where}. Plan again`;
     return no(ERROR_CODES.conflict, message, { name, epoch: assignment?.epoch ?? 0 });
   }
-  if (vm.deleting) return refused(vm, 'is being deleted: it moves nowhere');
+  if (vm.deleting) return refused(vm, 'is being deleted, so it cannot move');
   const target = targetId === undefined ? undefined : state.host(targetId);
   const answer =
     alreadyMoving(state, vm, command) ??
@@ -178,8 +182,8 @@ function recordMove(
   const { moveFailure: _failure, ...rest } = wasParked ? unparked(vm, source, tx.index) : vm;
   if (step === 'prepare') {
     tx.put({ ...rest, moving });
-    const how = mode.live === undefined ? 'it runs on until that has built it' : 'it keeps running';
-    const message = `is to move from ${source.name} to ${hostNameOf(tx.state, targetId)} ${FOR[cause]}; ${how}`;
+    const how = mode.live === undefined ? 'it keeps running until that host has built it' : 'it keeps running';
+    const message = `will move from ${source.name} to ${hostNameOf(tx.state, targetId)} ${FOR[cause]}; ${how}`;
     tx.event(aboutVm(name), 'MovePlanned', message);
   } else {
     leave(tx, { ...rest, moving }, moving);

@@ -29,7 +29,7 @@ export function staysPut(
   if (vm.foundVolumes !== undefined) {
     return {
       reason: 'HasData',
-      message: `has used other volumes than its record has: see \`n3xctl vm show ${vm.name}\``,
+      message: `has used volumes that differ from the recorded ones: see \`n3xctl vm show ${vm.name}\``,
     };
   }
   if (vm.volumeTransfer !== undefined) {
@@ -40,7 +40,7 @@ export function staysPut(
   if (vm.dataPlaces === undefined && vm.spec.source.kind === 'flake' && !isDisposable(vm)) {
     return {
       reason: 'HasData',
-      message: 'is from a flake of its own, which may keep data on its host: upgrade all hosts',
+      message: 'is built from its own flake, which may keep data on its host: upgrade all hosts',
     };
   }
   const bound = vm.dataPlaces && boundText(vm);
@@ -54,11 +54,11 @@ export function staysPut(
     return { reason: 'HasData', message };
   }
   if (cause === 'rebalance' && !isDisposable(vm) && liveObstacle(state, vm) !== undefined) {
-    const message = 'has volumes, and no data is copied to even out the hosts: move it with n3xctl vm migrate';
+    const message = 'has volumes, and rebalancing copies no data: move it with n3xctl vm migrate';
     return { reason: 'HasData', message };
   }
   if (cause === 'migrate' || vm.spec.failover !== 'stay') return undefined;
-  return { reason: 'Stays', message: 'is to stay on its host (failover: stay)' };
+  return { reason: 'Stays', message: 'must stay on its host (failover: stay)' };
 }
 
 /** Resource usage without this VM, on both its current host and its move target. */

@@ -47,7 +47,7 @@ function diskObstacle(state: ClusterState, vm: Vm): string | undefined {
   if (mirrored.some(({ name }) => name === EFI_VOLUME.name) && hardwareOf(vm) === FIRST_HARDWARE)
     return `its UEFI variables are on a mirror, and its hardware is old: run \`n3xctl vm update ${vm.name} --hardware ${NEWEST_HARDWARE}\``;
   const [place] = vm.dataPlaces ?? [];
-  if (place !== undefined) return `n3x cannot take ${dataPlaceText(place)} along while the guest runs`;
+  if (place !== undefined) return `n3x cannot copy ${dataPlaceText(place)} while the guest runs`;
   const unused = volumes.find(({ declared }) => declared !== undefined);
   if (unused !== undefined) return `its build does not use its volume ${unused.name}: detach that`;
   return (vm.status.evaluated?.disks ?? 0) > volumes.length
@@ -71,7 +71,7 @@ function processObstacle(vm: Vm): string | undefined {
   const { name, spec, status, revision } = vm;
   if (vm.power !== 'running' || vm.deleting || status.pid === undefined) return 'it does not run';
   if (status.reason === FROZEN) return 'it is frozen';
-  if (status.runState !== undefined) return `its guest stands still (${status.runState})`;
+  if (status.runState !== undefined) return `its guest is paused (${status.runState})`;
   if (status.phase !== 'running' && status.phase !== 'unhealthy') return `it is ${status.phase}: wait until it runs`;
   if (status.observedRestarts !== vm.restarts || revision?.state === 'pending' || isRenaming(vm)) {
     return 'it is being updated or restarted: wait for that';
@@ -85,7 +85,7 @@ function processObstacle(vm: Vm): string | undefined {
       : `its build is too old for that, or a module rules it out: try ${rebuild}`;
   }
   const isBooted = activeRunner(status) === (wantedBuild(vm)?.runner ?? status.currentRunner);
-  return isBooted ? undefined : `it has got a disk since it booted: run \`n3xctl vm restart ${name}\``;
+  return isBooted ? undefined : `a disk was added since it booted: run \`n3xctl vm restart ${name}\``;
 }
 
 /** Whether a VM could migrate live once it runs. */

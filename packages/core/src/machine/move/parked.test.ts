@@ -96,7 +96,7 @@ t.test('one that cannot move is named, and the advice leads to a migration', asy
   t.match(said(lab.apply({ type: 'hostLeave', name: 'n2' })), /data of VM old: move a VM with `n3xctl vm migrate`/);
   lab.run({ type: 'hostDrain', name: 'n2', mode: 'drain', parallel: 1 });
   lab.lead();
-  t.match(lab.progress?.drain, { outcome: 'stuck', left: 1, message: /old is to stay on its host/ });
+  t.match(lab.progress?.drain, { outcome: 'stuck', left: 1, message: /old must stay on its host/ });
   t.equal(lab.migrate(), 'ok');
   lab.arrive();
   t.equal(lab.old.assignment?.hostId, 3);

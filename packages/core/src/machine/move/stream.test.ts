@@ -93,7 +93,7 @@ t.test('what is under way on the source is an obstacle', async (t) => {
   const { db, state } = lab;
   t.equal(liveObstacle(state, db), undefined);
   t.match(liveObstacle(state, { ...db, status: { ...db.status, reason: 'ChangingCdrom' } }), 'CD-ROM');
-  t.match(liveObstacle(state, { ...db, status: { ...db.status, currentRunner: 'next' } }), 'got a disk');
+  t.match(liveObstacle(state, { ...db, status: { ...db.status, currentRunner: 'next' } }), 'a disk was added');
   t.match(
     liveObstacle(state, { ...db, volumes: db.volumes?.map((one) => ({ ...one, growing: true })) }),
     'is being changed',

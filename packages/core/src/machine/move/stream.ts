@@ -49,7 +49,7 @@ export function streamWaits(state: ClusterState, vm: Vm): boolean {
 
 /** Ends a live migration, and records why. */
 export function failLive(tx: Transaction, vm: Vm, { index, targetId = 0 }: Move, why: string, isUnfit?: true): Verdict {
-  const message = `its live migration to ${hostNameOf(tx.state, targetId)} was given up: ${why}`.slice(0, 256);
+  const message = `its live migration to ${hostNameOf(tx.state, targetId)} was aborted: ${why}`.slice(0, 256);
   const moveFailure = { hostId: targetId, message, atMs: tx.atMs, liveIndex: index, ...(isUnfit && { isUnfit }) };
   giveUp(tx, { ...vm, moveFailure }, message);
   return done();

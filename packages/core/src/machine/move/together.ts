@@ -53,7 +53,7 @@ export function applyVmMoveTogether(
   const source = tx.state.host(sourceId);
   const stray = group.find(({ assignment }) => assignment?.hostId !== sourceId);
   if (stray !== undefined || source === undefined) {
-    const message = `VM ${stray?.name ?? moves[0]?.name} is not on one host with the others: plan again`;
+    const message = `VM ${stray?.name ?? moves[0]?.name} is not on the same host as the others: plan again`;
     return no(ERROR_CODES.conflict, message, { name: stray?.name ?? '' });
   }
   const isEmptied = cause === 'drain' || cause === 'evacuate';
@@ -61,7 +61,7 @@ export function applyVmMoveTogether(
   const most = source.drain?.parallel ?? 0;
   // A group larger than the limit leaves when no other VM is leaving.
   if (isEmptied && before > 0 && before + group.length > most) {
-    const message = `${group.length} VMs wait: ${before} of host ${source.name} are on their way already, and ${most} may be`;
+    const message = `${group.length} VMs wait: ${before} are already moving off host ${source.name}, and the limit is ${most}`;
     return no(ERROR_CODES.refused, message, { host: source.name });
   }
   const blocker = sparesSets(cause) ? spareBlocker(tx.state, group) : undefined;

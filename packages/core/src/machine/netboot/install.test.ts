@@ -75,7 +75,7 @@ t.test('only a machine with the same MACs takes over the name of an install', as
   const machine = sampleMachine([{ serial: 'A' }]);
   lab.accept();
   const other = { ...machine, macs: [...machine.macs, '02:00:00:00:00:02'] };
-  t.match(said(lab.accept({ peerId: 'other', machine: other })), 'another machine is accepted as n3');
+  t.match(said(lab.accept({ peerId: 'other', machine: other })), 'another machine is already accepted as n3');
   t.has(lab.accept({ peerId: 'restarted', machine }), { changed: true });
 });
 
@@ -83,7 +83,7 @@ t.test('a token admits one key under one name, even after a repeated request', a
   const lab = new NetbootCluster();
   lab.accept();
   t.has(lab.accept(), { changed: false });
-  t.match(said(lab.accept({ wipe: { main: 'B' } })), 'this machine is accepted as n3 already');
+  t.match(said(lab.accept({ wipe: { main: 'B' } })), 'this machine is already accepted as n3');
   t.match(said(lab.report('writing')), 'may not write');
   for (const step of ['ready', 'writing'] as const) lab.report(step);
   lab.report('writing', '1'.repeat(16));

@@ -108,7 +108,7 @@ export function applyInstallAccept(tx: Transaction, command: Accept): Verdict {
     // Servers of one make may share the MAC of the link to their BMC.
     if (one.peerId !== peerId && one.macs.length > 0 && same(one.macs.toSorted(), machine.macs.toSorted())) continue;
     const who = one.peerId === peerId ? 'this machine' : 'another machine';
-    const message = `${who} is accepted as ${one.name} already: wait, or end that with \`n3xctl host reject ${one.name}\``;
+    const message = `${who} is already accepted as ${one.name}: wait, or cancel that with \`n3xctl host reject ${one.name}\``;
     return no(ERROR_CODES.conflict, message, { name });
   }
   const refusal = acceptRefusal(tx.state, command);

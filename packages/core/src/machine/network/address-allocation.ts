@@ -148,7 +148,7 @@ class Draft {
     if (user !== undefined) {
       return refuse(
         'conflict',
-        user === this.#vm ? 'it asks for it twice' : `VM ${user} has it. Ask for another, or for none`,
+        user === this.#vm ? 'the VM asks for it twice' : `VM ${user} has it. Ask for another, or for none`,
       );
     }
     const released = this.#state.addresses.released(text);
@@ -176,7 +176,7 @@ function full(network: Network, family: Family, vm: string): Verdict {
   const waits = held === 0 ? '' : `, and ${held} held after their release`;
   const message =
     `VM ${vm} cannot have an ${version} address: network ${name} has none left in ${spec[family]?.subnet}${waits}. ` +
-    'Delete VMs, wait for held ones, or use another network';
+    'Delete VMs, wait for held addresses, or use another network';
   return no(ERROR_CODES.refused, message, { kind: 'network', name, vm, held });
 }
 

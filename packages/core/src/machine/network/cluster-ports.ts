@@ -78,7 +78,7 @@ export function clusterPortRefusal(state: ClusterState, { kind, name }: PortHold
   const seen = new Set<string>();
   for (const claim of portClaims(spec)) {
     const port = claimText(claim);
-    const why = seen.has(port) ? 'it asks for it twice' : claimProblem(state, name, claim);
+    const why = seen.has(port) ? 'the port is named twice' : claimProblem(state, name, claim);
     seen.add(port);
     if (why === undefined) continue;
     const message = `${kind} ${name} cannot have port ${port} of the cluster's virtual IP, because ${why}: choose another with --publish PORT:GUEST,cluster`;

@@ -39,7 +39,7 @@ export function wantsHosts(state: ClusterState, network: Network): boolean {
 export function applyNetworkHosts(tx: Transaction, { name, createdIndex }: NetworkCommand<'networkHosts'>): Verdict {
   const network = tx.state.table('network').get(name);
   if (network?.createdIndex !== createdIndex || carrierOf(network) === undefined) {
-    return no(ERROR_CODES.conflict, `network ${name} has moved on`, { kind: 'network', name });
+    return no(ERROR_CODES.conflict, `network ${name} has changed in the meantime`, { kind: 'network', name });
   }
   const { kept: hosts, missing, hasFormer } = differences(tx.state, network);
   if (missing.length === 0 && !hasFormer) return unchanged();

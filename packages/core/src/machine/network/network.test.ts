@@ -161,7 +161,7 @@ t.test('an address by request', (t) => {
     /^N3X_NOT_FOUND: network lna does not exist: VM c cannot be on it/,
   );
   const twice = { network: 'lan', ipv4: '10.0.0.9' };
-  t.match(refusal(lab.on('c', [twice, twice])), /it asks for it twice/);
+  t.match(refusal(lab.on('c', [twice, twice])), /the VM asks for it twice/);
   lab.delete('a');
   t.match(
     asked('10.0.0.2'),
@@ -182,7 +182,7 @@ t.test('networks are made once, changed, and deleted when nobody needs them', (t
   );
   t.match(
     refusal(lab.network('wan', { ipv4: { subnet: '10.0.0.0/8' } })),
-    /^N3X_CONFLICT: .* network lan has addresses of it in 10\.0\.0\.0\/29/,
+    /^N3X_CONFLICT: .* network lan overlaps it in 10\.0\.0\.0\/29/,
   );
   lab.on('a', LAN);
   t.match(
@@ -219,8 +219,8 @@ t.test('what may be changed of a network, and what not', (t) => {
     /^N3X_CONFLICT: network lan cannot have the gateway 10\.0\.0\.3: VM b has that address/,
   );
   t.match(refusal(set({ gateways: ['10.0.1.1'] })), /^N3X_INVALID: network lan: 10\.0\.1\.1 is not in 10\.0\.0\.0\/28/);
-  t.match(refusal(set({ gateways: ['10.0.0.0'] })), /is at an end of its subnet/);
-  t.match(refusal(set({ gateways: ['10.0.0.1', '10.0.0.2'] })), /two gateways of one version/);
+  t.match(refusal(set({ gateways: ['10.0.0.0'] })), /is the first or last address of its subnet/);
+  t.match(refusal(set({ gateways: ['10.0.0.1', '10.0.0.2'] })), /two gateways have the same IP version/);
   t.match(refusal(set({ holdSeconds: 1 }, 'wan')), /^N3X_NOT_FOUND/);
   t.ok(set({ gateways: null, exclude: [], dns: [] }).ok);
   t.same(lab.state.table('network').get('lan')?.spec, { ipv4: { subnet: '10.0.0.0/28' }, holdSeconds: 600 });
@@ -248,7 +248,7 @@ t.test('the end of a hold is for the network that it was counted for', (t) => {
   lab.delete('a');
   const { createdIndex, generation } = lab.state.table('network').get('lan') ?? { createdIndex: 0, generation: 0 };
   const end = { type: 'networkHoldEnd', name: 'lan', createdIndex, generation, through: 1 } as const;
-  t.match(refusal(lab.apply({ ...end, createdIndex: createdIndex + 1 })), /^N3X_CONFLICT: .* moved on/);
+  t.match(refusal(lab.apply({ ...end, createdIndex: createdIndex + 1 })), /^N3X_CONFLICT: .* has changed since/);
   t.match(refusal(lab.apply({ ...end, generation: generation + 1 })), /^N3X_CONFLICT/);
   t.match(refusal(lab.apply({ ...end, through: 2 })), /^N3X_CONFLICT/);
   t.match(refusal(lab.apply({ ...end, name: 'wan' })), /^N3X_CONFLICT/);
@@ -280,7 +280,7 @@ t.test('there is an end to how many networks there are', (t) => {
   const spec = networkSpecSchema.parse({ ipv4: { subnet: '192.168.0.0/24' } });
   t.match(
     refusal(cluster.apply({ type: 'networkCreate', name: 'more', spec })),
-    /there are 1024, the most there may be/,
+    /the cluster has 1024 networks, which is the limit/,
   );
   t.end();
 });

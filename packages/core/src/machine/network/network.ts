@@ -149,7 +149,7 @@ export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'net
     });
   }
   if (tx.state.table('network').size >= NETWORK_LIMIT) {
-    const message = `network ${name} cannot be created: there are ${NETWORK_LIMIT}, the most there may be`;
+    const message = `network ${name} cannot be created: the cluster has ${NETWORK_LIMIT} networks, which is the limit`;
     return no(ERROR_CODES.refused, message, { kind: 'network', name });
   }
   const unknown = profileRefusal(tx.state, spec.shape);
@@ -159,7 +159,7 @@ export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'net
     const { other, subnet } = clash;
     return no(
       ERROR_CODES.conflict,
-      `network ${name} cannot be created: network ${other.name} has addresses of it in ${subnet}. Choose another subnet`,
+      `network ${name} cannot be created: network ${other.name} overlaps it in ${subnet}. Choose another subnet`,
       { kind: 'network', name, other: other.name },
     );
   }
@@ -260,12 +260,12 @@ function changeRefusal(
   }
   const gateways = (changes.gateways ?? []).flatMap((text) => parseAddress(text) ?? []);
   if (new Set(gateways.map(({ family }) => family)).size < gateways.length) {
-    return invalid('two gateways of one version: name one');
+    return invalid('two gateways have the same IP version: name one');
   }
   for (const gateway of gateways) {
     const text = formatAddress(gateway);
     if (subnets.some(({ first, last }) => gateway.value === first || gateway.value === last)) {
-      return invalid(`gateway ${text} is at an end of its subnet`);
+      return invalid(`gateway ${text} is the first or last address of its subnet`);
     }
     if ([...hosts, nameServer].some((host) => host?.[gateway.family] === text))
       return invalid(`a host has the address ${text}`);
@@ -304,7 +304,7 @@ export function applyNetworkSet(tx: Transaction, { name, changes }: NetworkComma
   // The parts were checked on their own. The schema checks the result as a whole.
   const checked = networkSpecSchema.safeParse(spec);
   if (!checked.success) {
-    const why = checked.error.issues[0]?.message ?? 'it would not be right';
+    const why = checked.error.issues[0]?.message ?? 'the new settings are invalid';
     return no(ERROR_CODES.invalid, `network ${name}: ${why}`, { kind: 'network', name });
   }
   const twin = same(network.spec.link, spec.link) ? undefined : twinRefusal(tx.state, name, spec, 'changed');
@@ -355,7 +355,7 @@ export function applyNetworkHoldEnd(tx: Transaction, command: NetworkCommand<'ne
   const { name, createdIndex, generation, through } = command;
   const network = tx.state.table('network').get(name);
   if (network?.createdIndex !== createdIndex || network.generation !== generation || through > network.released) {
-    const message = `network ${name} has moved on since the leader began to count`;
+    const message = `network ${name} has changed since the leader began to time its held addresses`;
     return no(ERROR_CODES.conflict, message, { kind: 'network', name });
   }
   if (through <= network.freed) return unchanged();

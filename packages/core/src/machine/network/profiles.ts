@@ -34,7 +34,7 @@ export function applyLinkProfileCreate(
     return no(ERROR_CODES.conflict, `link profile ${name} is built in: choose another name`, { name });
   const known = linkProfiles.find((one) => one.name === name);
   if (known !== undefined) {
-    const message = `link profile ${name} exists with other figures: delete it first, or choose another name`;
+    const message = `link profile ${name} exists with other values: delete it first, or choose another name`;
     return same(known.links, links) ? unchanged() : no(ERROR_CODES.conflict, message, { name });
   }
   if (linkProfiles.length >= PROFILES_MAX)
@@ -63,7 +63,7 @@ export function applyLinkProfileDelete(
     ...[...state.vms()].filter(({ shape }) => shape === name),
   ].map((one) => `${one.kind} ${one.name}`);
   if (users.length > 0) {
-    const message = `link profile ${name} is in use by ${listed(users.sort())}: first shape each as default`;
+    const message = `link profile ${name} is in use by ${listed(users.sort())}: first set their profile to default`;
     return no(ERROR_CODES.refused, message, { name });
   }
   tx.put({ ...cluster, linkProfiles: cluster.linkProfiles?.filter((one) => one.name !== name) });

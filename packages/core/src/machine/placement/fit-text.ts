@@ -38,11 +38,11 @@ export function describeMisfit(misfit: Misfit): string {
     case 'cordoned':
       return 'is cordoned';
     case 'unreported':
-      return 'has not reported what it has';
+      return 'has not reported its resources yet';
     case 'taken':
       return `has a microVM ${misfit.name} that another cluster or another host left there`;
     case 'fence':
-      return `has no fencing watchdog that works: ${misfit.why}`;
+      return `has no working fencing watchdog: ${misfit.why}`;
     case 'labels':
       return `lacks the label${misfit.missing.length > 1 ? 's' : ''} ${misfit.missing.join(', ')}`;
     case 'system':
@@ -66,7 +66,7 @@ export function describeMisfit(misfit: Misfit): string {
         : `does not have its volume ${misfit.volume}, which is on ${misfit.on}`;
     case 'pool':
       return misfit.failure === undefined
-        ? `has no pool ${misfit.pool}, but ${misfit.has.join(', ')}`
+        ? `has no pool ${misfit.pool}, only ${misfit.has.join(', ')}`
         : `cannot use its pool ${misfit.pool}: ${misfit.failure}`;
     case 'snapshots':
       return `cannot replicate a running VM from its pool ${misfit.pool} on ${misfit.backend}`;

@@ -211,7 +211,7 @@ function hostMisfits({ vm, isFenced, requireLabels }: Needs, host: Host): Found 
   if (facts === undefined) return and(found, { rule: 'unreported' });
   if (facts.others?.vms.includes(vm.name) === true) found = and(found, { rule: 'taken', name: vm.name });
   if (isFenced && facts.fence?.works !== true) {
-    found = and(found, { rule: 'fence', why: facts.fence?.message ?? 'it has not been tried' });
+    found = and(found, { rule: 'fence', why: facts.fence?.message ?? 'it has not been tested yet' });
   }
   const network = networkMisfit(vm, facts);
   if (network !== undefined) found = and(found, network);

@@ -22,7 +22,7 @@ function decidedFor(
 ): { vm: Vm } | { refusal: Verdict } {
   const { name, uid, baseIndex } = command;
   const vm = tx.state.vm(name);
-  if (vm === undefined) return { refusal: notFound('VM', name, 'it went while a host was looked for') };
+  if (vm === undefined) return { refusal: notFound('VM', name, 'it was deleted during its placement') };
   if (vm.uid !== uid || vm.modifiedIndex !== baseIndex) {
     const message = `VM ${name} has changed since index ${baseIndex}, which the decision was made from: decide again`;
     return { refusal: no(ERROR_CODES.conflict, message, { name, modifiedIndex: vm.modifiedIndex }) };
@@ -67,8 +67,8 @@ export function applyVmPlace(tx: Transaction, command: PlacementCommand<'vmPlace
 function keeps(other: Vm | undefined, vm: Vm, victim: Victim, hostId: number): string | undefined {
   if (other === undefined || other.uid !== victim.uid) return 'is gone';
   if (other.assignment?.hostId !== hostId || other.assignment.epoch !== victim.epoch) return 'has moved';
-  if (other.deleting || other.moving !== undefined) return 'is going already';
-  if (vmPriority(other) >= vmPriority(vm)) return 'is as important';
+  if (other.deleting || other.moving !== undefined) return 'is already leaving';
+  if (vmPriority(other) >= vmPriority(vm)) return 'has the same or a higher priority';
   if (awaitsTakeOver(other)) return 'is being adopted';
   return isDisposable(other) ? undefined : 'has its data there';
 }

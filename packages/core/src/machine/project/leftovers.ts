@@ -1,8 +1,10 @@
 /** The jobs and snapshots of a project without VMs. A later project with the same name must not get them. */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import { isActive } from '../../model/backup/backup-job.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import { inForce } from '../in-force.ts';
+import { volumesOf } from '../snapshot/find.ts';
 import { isNeeded } from '../snapshot/keeping.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { no, type Verdict } from '../verdict.ts';
@@ -21,7 +23,8 @@ export function clearLeftovers(tx: Transaction, name: string): Verdict | undefin
   // Its volume now belongs to a VM of another project.
   const needed = snapshots.find((one) => one.purpose !== 'backup' && isNeeded(state, one));
   if (needed !== undefined) {
-    const message = `project ${name} has the snapshot ${needed.name}: delete it first with \`n3xctl volume snapshot delete ${needed.id}\``;
+    const subject = volumesOf(state, needed)[0]?.volume.uid ?? needed.vm;
+    const message = `project ${name} has the snapshot ${needed.name}: delete it first with \`n3xctl snapshot delete ${subject} ${needed.id}\``;
     return no(ERROR_CODES.refused, message, { name, snapshot: needed.id });
   }
   for (const object of [...jobs, ...snapshots]) tx.delete(object);

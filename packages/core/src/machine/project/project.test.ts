@@ -68,7 +68,7 @@ t.test('a VM needs its project to be there', (t) => {
   t.match(cluster.apply({ type: 'projectDelete', name: 'shop' }), { error: { code: 'N3X_NOT_FOUND' } });
   t.match(cluster.apply({ type: 'projectDelete', name: 'default' }), {
     error: {
-      message: /^project default is always there: take its quotas away with `n3xctl project set default vcpu- /,
+      message: /^project default cannot be deleted: remove its quotas with `n3xctl project set default vcpu- /,
     },
   });
   t.end();

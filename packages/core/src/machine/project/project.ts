@@ -114,7 +114,10 @@ function quotasText(quotas: Quotas): string {
 }
 
 function settingsText({ quotas, strategy, approved }: Project): string {
-  const parts = [quotasText(quotas) || 'no quotas', ...(strategy === undefined ? [] : [`VMs go by ${strategy}`])];
+  const parts = [
+    quotasText(quotas) || 'no quotas',
+    ...(strategy === undefined ? [] : [`placement strategy ${strategy}`]),
+  ];
   if (approved !== undefined) parts.push(approvedText(approved));
   return parts.join('; ');
 }
@@ -215,7 +218,7 @@ export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'pro
   const { name } = found.project;
   if (name === DEFAULT_PROJECT) {
     const take = QUOTA_RESOURCES.map((resource) => `${QUOTA_WORDS[resource]}-`).join(' ');
-    const message = `project ${name} is always there: take its quotas away with \`n3xctl project set ${name} ${take}\``;
+    const message = `project ${name} cannot be deleted: remove its quotas with \`n3xctl project set ${name} ${take}\``;
     return no(ERROR_CODES.refused, message, { name });
   }
   const { vms } = tx.state.indexes.projectUse(name).used;

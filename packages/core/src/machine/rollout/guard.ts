@@ -125,7 +125,7 @@ export function whyNeeded(state: ClusterState, host: Host, lost: readonly number
   const majority = Math.floor(voters.length / 2) + 1;
   const left = others.length - away.length;
   if (left >= majority && (away.length === 0 || left > majority)) return undefined;
-  if (away.length === 0) return `${host.name} votes, and the other voters are no majority without it`;
+  if (away.length === 0) return `${host.name} votes, and the other voters have no quorum without it`;
   const are = away.length === 1 ? 'is' : 'are';
   return `${host.name} votes, and ${listed(away.map(({ name }) => name))} ${are} away: one more failure would stop the cluster`;
 }

@@ -64,7 +64,7 @@ export function applyRolloutReport(tx: Transaction, command: RolloutCommand<'rol
       if (host.step !== 'updated' || host.back === true || isFinished(rollout)) return movedOn(rollout);
       if (host.ill === true) return unchanged();
       tx.put({ ...host, ill: true, message: report.message });
-      tx.event(aboutRollout(rollout), 'HostFailed', `${host.host} did not stay well: ${report.message}`, 'error');
+      tx.event(aboutRollout(rollout), 'HostFailed', `${host.host} did not stay healthy: ${report.message}`, 'error');
       return done();
   }
 }
@@ -257,9 +257,9 @@ function skip(tx: Transaction, rollout: Rollout, { hostId }: ControlOf<'skip'>):
   const isGivenUp = isTaken(one) && rollout.state === 'stopping';
   if (!isGone && ((isTaken(one) && !isGivenUp) || one.back === true || host.reachable)) return movedOn(rollout);
   const message = isGone
-    ? 'the host is no member any more'
+    ? 'the host is no longer a member'
     : isGivenUp
-      ? 'the host has been silent since its turn: see `n3xctl host drift` when it is back'
+      ? 'the host has been unreachable since its update began: see `n3xctl host drift` when it is back'
       : 'the host was unreachable';
   release(tx, one);
   const { drained: _, ...rest } = one;

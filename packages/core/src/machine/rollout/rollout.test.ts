@@ -378,7 +378,7 @@ t.test('wrong requests change nothing', (t) => {
   refused({ name: 'r' }, { code: 'N3X_CONFLICT', message: /there is a rollout r already/ });
   refused({ hosts: ['n2'] }, { code: 'N3X_CONFLICT', message: /n2 is part of rollout r, which is running/ });
   lab.join('n4', { facts: sampleFacts({ features: [] }) });
-  refused({ hosts: ['n4'] }, { code: 'N3X_REFUSED', message: /^n4: no NixOS/ });
+  refused({ hosts: ['n4'] }, { code: 'N3X_REFUSED', message: /^n4: n3xd found no NixOS/ });
   t.match(lab.apply({ type: 'rolloutSet', name: 'x', action: 'pause' }), { error: { code: 'N3X_NOT_FOUND' } });
   t.match(lab.apply({ type: 'rolloutSet', name: 'r', action: 'resume' }), { ok: true, changed: false });
   t.end();
@@ -474,7 +474,7 @@ t.test('a rollout and the other users of its lock agree on the number of slots',
   acquire('ci', 3);
   lab.begin({ lock: 'l', lockSlots: 2 });
   for (const id of [1, 2, 3, 4, 5]) lab.built(id);
-  t.match(lab.turn(1), { error: { message: /^lock l has slots: 3, asked for 2/ } });
+  t.match(lab.turn(1), { error: { message: /^lock l has a slot count of 3, not 2/ } });
   const { token = 0 } = lab.state.table('lock').get('l')?.holders[0] ?? {};
   lab.apply({ type: 'lockRelease', name: 'l', holder: 'ci', token });
   t.ok(lab.turn(1).ok);

@@ -27,7 +27,7 @@ export function aboutRollout({ name }: Pick<Rollout, 'name'>): { kind: 'rollout'
 
 /** The refusal of a report or step that comes too late. */
 export function movedOn({ name }: Pick<Rollout, 'name'>): Verdict {
-  return no(ERROR_CODES.conflict, `rollout ${name} has moved on`, { name });
+  return no(ERROR_CODES.conflict, `rollout ${name} has changed in the meantime`, { name });
 }
 
 function hosts(count: number): string {
@@ -47,7 +47,7 @@ function noNixos(found: readonly Host[]): Verdict {
   const names = found.map(({ name }) => name);
   return no(
     ERROR_CODES.refused,
-    `${listed(names)}: no NixOS whose system n3xd can change was found there. A rollout needs hosts with NixOS`,
+    `${listed(names)}: n3xd found no NixOS system there that it can update. A rollout needs hosts with NixOS`,
     { hosts: names.slice(0, 64) },
   );
 }
@@ -106,7 +106,7 @@ function makeRoom(tx: Transaction): Verdict | undefined {
   if (all.length < ROLLOUTS_MAX) return undefined;
   const [oldest] = all.filter(isFinished).sort((a, b) => a.createdIndex - b.createdIndex);
   if (oldest === undefined) {
-    return no(ERROR_CODES.refused, `${ROLLOUTS_MAX} rollouts are unfinished, the most there may be: abort one first`);
+    return no(ERROR_CODES.refused, `${ROLLOUTS_MAX} rollouts are unfinished, which is the limit: abort one first`);
   }
   drop(tx, oldest);
   return undefined;
@@ -272,7 +272,7 @@ export function applyRolloutSet(tx: Transaction, command: RolloutCommand<'rollou
   const follow = rollout === undefined || action === 'abort' ? undefined : followOf(tx.state, rollout);
   if (follow === undefined) return setRollout(tx, command);
   const verb = action === 'start' ? 'show' : action;
-  const message = `follow ${follow.name} steers rollout ${name}: run \`n3xctl follow ${verb} ${follow.name}\``;
+  const message = `follow ${follow.name} controls rollout ${name}: run \`n3xctl follow ${verb} ${follow.name}\``;
   return no(ERROR_CODES.refused, message, { name, follow: follow.name });
 }
 
@@ -298,14 +298,14 @@ export function setRollout(
       if (state === 'paused') return unchanged({ name });
       if (state !== 'running') return wrongState(rollout, 'paused');
       setState(tx, rollout, 'paused', 'paused by a user');
-      tx.event(about, 'Paused', 'no further host begins');
+      tx.event(about, 'Paused', 'no further host is updated');
       holdDrains(tx, rollout);
       return done({ name });
     case 'resume':
       if (state === 'running') return unchanged({ name });
       if (state !== 'paused') return wrongState(rollout, 'resumed');
       setState(tx, { ...rollout, accepted: accepted(tx.state, rollout) }, 'running', '');
-      tx.event(about, 'Resumed', 'further hosts begin');
+      tx.event(about, 'Resumed', 'the remaining hosts are updated');
       resumeDrains(tx, rollout);
       return done({ name });
     case 'abort': {
@@ -335,7 +335,7 @@ function whyNoWayBack(state: ClusterState, rollout: Rollout): Verdict | undefine
   if (updated.length === 0 || (state.cluster?.commandFormat ?? 0) <= rollout.commandFormat) return undefined;
   return no(
     ERROR_CODES.refused,
-    'the cluster has taken a newer command format since, which the n3xd of the previous systems may not read: roll out the configuration that you want, with this n3xd',
+    'the cluster now uses a newer command format, which the n3xd of the previous systems may not support: roll out the configuration that you want, with this n3xd',
     { name },
   );
 }

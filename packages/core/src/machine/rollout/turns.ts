@@ -159,7 +159,7 @@ export function nextTurn(
     const host = state.host(one.hostId);
     const reason =
       host === undefined
-        ? `${one.host} is no member any more`
+        ? `${one.host} is no longer a member`
         : (whyNotThisOne(state, rollout, host, now) ?? whyNoServer(state, host, now));
     if (reason === undefined) return { hostId: one.hostId };
     why ??= reason;

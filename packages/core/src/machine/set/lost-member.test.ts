@@ -31,7 +31,7 @@ t.test('a set replaces a lost VM whose data is gone', async (t) => {
 t.test('a lost VM with a replica waits, and continues from it', async (t) => {
   const lab = afterRemoval(60);
   t.same(steps(lab), []);
-  t.match(said(lab.apply({ type: 'vmSetStep', ...SET, step: { type: 'remove', ordinal: 0 } })), /is to stay/);
+  t.match(said(lab.apply({ type: 'vmSetStep', ...SET, step: { type: 'remove', ordinal: 0 } })), /is still needed/);
   lab.run({ type: 'vmUseReplica', name: 'web-0', snapshot: lab.all('replica')[0]?.id ?? '', acceptLoss: true });
   lab.run({ type: 'vmSetPower', name: 'web-0', power: 'running' });
   t.match(lab.state.vm('web-0'), { power: 'running', memberOf: { set: 'web' }, assignment: { hostId: Number } });

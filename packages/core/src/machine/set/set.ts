@@ -82,7 +82,7 @@ export function applyVmSetCreate(tx: Transaction, command: VmSetCommand<'vmSetCr
     if (alike && now !== undefined && same(now.template, template)) return unchanged();
     return no(
       ERROR_CODES.conflict,
-      `the set ${name} exists with other wishes: change it with \`n3xctl vm update ${name}\` or \`n3xctl vm scale ${name}\``,
+      `the set ${name} exists with other settings: change it with \`n3xctl vm update ${name}\` or \`n3xctl vm scale ${name}\``,
       { name },
     );
   }
@@ -112,7 +112,7 @@ export function applyVmSetCreate(tx: Transaction, command: VmSetCommand<'vmSetCr
     ...(power === undefined ? {} : { power }),
     revisions: [{ number: 1, atMs: tx.atMs, template, ...firstPins(tx.state, template, 'new'), outcome: 'pending' }],
   });
-  tx.event(aboutSet(name), 'Created', `created, to have ${replicas} VMs${power === undefined ? '' : ', not started'}`);
+  tx.event(aboutSet(name), 'Created', `created with ${replicas} VMs${power === undefined ? '' : ', not started'}`);
   return done();
 }
 
@@ -224,7 +224,10 @@ export function applyVmSetRollback(tx: Transaction, command: VmSetCommand<'vmSet
   if (back === undefined || back.outcome !== 'ready') {
     const kept = ready.map(({ number }) => number).join(', ');
     const which = command.to === undefined ? 'back' : `back to revision ${command.to}`;
-    const hint = kept === '' ? 'no other one was ready on all its VMs' : `ready on all its VMs were ${kept}`;
+    const hint =
+      kept === ''
+        ? 'no other revision was ready on all its VMs'
+        : `only these revisions were ready on all its VMs: ${kept}`;
     return no(ERROR_CODES.refused, `the set ${set.name} cannot roll ${which}: ${hint}`, { name: set.name });
   }
   const missing =

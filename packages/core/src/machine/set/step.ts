@@ -29,14 +29,14 @@ import { isProven, revisionForNew, setProgress, whyNotTouch, whyNotUpdate } from
 import { aboutSet, memberFailed, removeMember } from './set.ts';
 
 function refused(set: VmSet, why: string): Verdict {
-  return no(ERROR_CODES.refused, `a step of the set ${set.name} is void: ${why}`, { name: set.name });
+  return no(ERROR_CODES.refused, `a step of the set ${set.name} no longer applies: ${why}`, { name: set.name });
 }
 
 /** `vmSetStep`. */
 export function applyVmSetStep(tx: Transaction, command: VmSetCommand<'vmSetStep'>, { cluster }: Entry): Verdict {
   const { name, uid, step } = command;
   const set = tx.state.table('vmset').get(name);
-  if (set === undefined || set.uid !== uid) return notFound('set', name, 'it went while the step was decided');
+  if (set === undefined || set.uid !== uid) return notFound('set', name, 'it was deleted while the step was planned');
   switch (step.type) {
     case 'create':
       return create(tx, cluster, set, step.ordinal);
@@ -77,7 +77,7 @@ function remove(tx: Transaction, set: VmSet, ordinal: number): Verdict {
   const vm = tx.state.vm(memberName(set.name, ordinal));
   if (!isMember(set, vm)) return unchanged();
   const wanted = ordinal < set.replicas && !set.deleting;
-  if (wanted && !isBeyondRescue(tx.state, vm)) return refused(set, `${vm.name} is to stay`);
+  if (wanted && !isBeyondRescue(tx.state, vm)) return refused(set, `${vm.name} is still needed`);
   return removeMember(tx, vm) ? done() : unchanged();
 }
 
@@ -150,7 +150,7 @@ function buildOf(vm: Vm, { number }: TemplateRevision): PastRevision | undefined
 
 function settle(tx: Transaction, set: VmSet): Verdict {
   const progress = setProgress(tx.state, set);
-  if (set.deleting || progress.excess.length > 0) return refused(set, 'members are still to go');
+  if (set.deleting || progress.excess.length > 0) return refused(set, 'some members have yet to be deleted');
   const proven = isProven(set, progress);
   const current = templateRevision(set, set.current);
   const completes = proven && current?.outcome === 'pending';

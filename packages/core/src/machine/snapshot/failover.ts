@@ -114,7 +114,7 @@ export function chooseFailover(
   const isPlanned = from?.shutdownIndex !== undefined;
   const isThere = from?.reachable === true || isPlanned;
   if (!acceptLoss && loss > 0 && (isThere || loss > (vm.spec.maxLossSeconds ?? 0) * 1000)) {
-    const waits = isPlanned ? `it waits for ${from.name}, which was shut down in order: ` : '';
+    const waits = isPlanned ? `it waits for ${from.name}, which was shut down cleanly: ` : '';
     const age = `${waits}its newest replica, on ${holders}, is ${roughDuration(loss)} old`;
     return refuse(`${age}. To continue without the later writes: \`n3xctl vm failover ${vm.name} --accept-loss\``);
   }
@@ -186,7 +186,7 @@ export function applyVmUseReplica(tx: Transaction, command: SnapshotCommand<'vmU
     inForce(tx.state, 8) && { untilMs: Math.min(snapshot.atMs + choice.lossMs, Math.max(snapshot.atMs, tx.atMs)) };
   const kept = keepReplaced(tx, name, replaced, { by: 'failover', snapshot, ...lost });
   const age = choice.lossMs === 0 ? 'has all its data' : `is ${roughDuration(choice.lossMs)} old`;
-  const left = kept.length === 0 ? '' : `; what it had on ${from} stays there as ${kept.join(', ')}`;
+  const left = kept.length === 0 ? '' : `; its old volumes stay on ${from} as ${kept.join(', ')}`;
   const message = `continues on ${host.name} from a replica that ${age}${left}`;
   tx.event({ kind: 'vm', name }, 'ContinuesFromReplica', message, 'warning');
   const assigned = assign(tx, entry.cluster, free, host, ', with its replica', { maker: 'replica' });

@@ -99,5 +99,5 @@ export function cloningRefusal(state: ClusterState, vm: Vm): Verdict | undefined
 
 /** The answer for a snapshot that does not exist. */
 export function unknownSnapshot(id: string): Verdict {
-  return notFound('snapshot', id, '`n3xctl volume snapshot list` shows those that do');
+  return notFound('snapshot', id, '`n3xctl snapshot list` shows those that do');
 }

@@ -72,7 +72,7 @@ function abilityProblem(state: ClusterState, { place, pool }: VmVolume, runs: bo
   const where = `pool ${pool} of ${host.name}`;
   const failure = poolFailure(host, pool);
   if (failure !== undefined) return `${where} has failed: ${failure.message}`;
-  if (can === undefined) return `${where} has not reported what it can do: check that it exists and is mounted`;
+  if (can === undefined) return `${where} has not reported its capabilities: check that it exists and is mounted`;
   if (can.snapshots === 'none') return `${where} cannot take snapshots: ${can.note ?? `it is on ${can.backend}`}`;
   if (can.snapshots === 'instant' || !runs) return undefined;
   const problem = inForce(state, 6)

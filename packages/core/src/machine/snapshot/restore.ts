@@ -202,8 +202,8 @@ function roomAdvice(host: Host | undefined): string {
 }
 
 function tell(tx: Transaction, about: { kind: 'vm' | 'volume'; name: string }, snapshot: Snapshot, kept: string[]) {
-  const before = kept.length === 0 ? '' : `; the data from before stays as ${kept.join(', ')}`;
-  tx.event(about, 'Restored', `goes back to snapshot ${snapshot.name}${before}`);
+  const before = kept.length === 0 ? '' : `; the previous data is kept as ${kept.join(', ')}`;
+  tx.event(about, 'Restored', `rolls back to snapshot ${snapshot.name}${before}`);
 }
 
 /** The volumes of a VM that go back to a snapshot. */
@@ -336,7 +336,7 @@ export function restoreWhole(tx: Transaction, command: SnapshotCommand<'vmRestor
   const lacking = volumes.find((volume) => partOf(snapshot, volume) === undefined);
   if (lacking !== undefined || volumes.length === 0) {
     const has = volumes.filter((one) => partOf(snapshot, one) !== undefined).map(({ name }) => `${vm.name}/${name}`);
-    const each = ` with \`n3xctl volume snapshot restore VOLUME ${snapshot.name}\`. It has ${has.join(', ')}`;
+    const each = ` with \`n3xctl snapshot restore VM/VOLUME ${snapshot.name}\`. It has ${has.join(', ')}`;
     const how = has.length > 0 ? each : '';
     return refuse(
       snapshot,
@@ -351,8 +351,9 @@ export function restoreWhole(tx: Transaction, command: SnapshotCommand<'vmRestor
   if (command.withBuild !== true || hasBuild) return restoreVm(tx, vm, restore);
   const past = vm.memberOf === undefined ? vm.revisions?.find((one) => one.generation === build) : undefined;
   if (past === undefined) {
-    const wayOut = 'restore only the data with --keep-build, or with `n3xctl volume snapshot restore`';
-    return refuse(snapshot, `VM ${vm.name} cannot go back to the build that it had then: ${wayOut}`);
+    const wayOut =
+      'restore only the data with --keep-build, or one volume with `n3xctl snapshot restore VM/VOLUME SNAPSHOT`';
+    return refuse(snapshot, `VM ${vm.name} cannot roll back to the build that it had then: ${wayOut}`);
   }
   if (differsOnlyInVolumes(tx.state, vm, past)) return restoreVm(tx, vm, restore);
   const draft = draftUpdate(tx, vm, { spec: past.spec, restores: past });

@@ -33,12 +33,12 @@ t.test('what cannot be adopted runs on as it was, and is told why', async (t) =>
     spec: sampleSpec({ source: { kind: 'flake', ref: 'github:me/vms', attribute: 'web' }, vcpu: 64 }),
   });
   t.match(cluster.apply(large), {
-    error: { code: 'N3X_REFUSED', message: /cannot go to n1: .*It runs on there as it was, unmanaged$/ },
+    error: { code: 'N3X_REFUSED', message: /cannot go to n1: .*It keeps running there, unmanaged$/ },
   });
   t.equal(cluster.state.vm('web'), undefined, 'nothing of it is left');
   cluster.apply({ type: 'vmCreate', name: 'web', uid: 'vm-0', spec: sampleSpec(), power: 'stopped' });
   t.match(cluster.apply(adopt()), {
-    error: { code: 'N3X_CONFLICT', message: /a VM web exists already.*It runs on as it was$/ },
+    error: { code: 'N3X_CONFLICT', message: /a VM web exists already.*It keeps running unchanged$/ },
   });
 });
 

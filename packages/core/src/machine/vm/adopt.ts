@@ -29,7 +29,7 @@ export function applyVmAdopt(tx: Transaction, command: VmCommand<'vmAdopt'>, { c
     if (!there.deleting) return unchanged({ hostId, epoch: there.assignment.epoch });
   }
   if (there !== undefined) {
-    const message = `a VM ${name} exists already: the one on ${host.name} cannot be adopted under the same name. It runs on as it was`;
+    const message = `a VM ${name} exists already: the one on ${host.name} cannot be adopted under the same name. It keeps running unchanged`;
     return no(ERROR_CODES.conflict, message, { name, host: host.name });
   }
   const draft = draftVm(tx.state, cluster, command, tx);
@@ -37,7 +37,7 @@ export function applyVmAdopt(tx: Transaction, command: VmCommand<'vmAdopt'>, { c
   if (draft.type === 'there') return unchanged();
   // The existing microVM of the same name is the one to adopt, so it is no obstacle.
   const against = misfits(draft.vm, host, tx.state.indexes).filter(({ rule }) => rule !== 'taken');
-  const refusal = unfit(draft.vm, host, against, 'It runs on there as it was, unmanaged');
+  const refusal = unfit(draft.vm, host, against, 'It keeps running there, unmanaged');
   if (refusal !== undefined) return refusal;
   tx.put({ ...cluster, nextVmOrdinal: draft.nextVmOrdinal });
   takeAddresses(tx, draft.addresses);

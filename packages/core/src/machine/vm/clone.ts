@@ -117,7 +117,7 @@ function extrasOf(state: ClusterState, vm: Vm): string[] {
     rules.some(({ from, to }) => from.vm === vm.name || to.vm === vm.name) &&
       `the rules of networks that name ${vm.name}`,
     vm.protected && 'the protection against deletion',
-    vm.collection && `the place in the collection ${vm.collection.name}`,
+    vm.collection && `the membership in the collection ${vm.collection.name}`,
     vm.annotations && 'the annotations',
     vm.shape && `the shape ${vm.shape}`,
     unsavedPlaces(vm).length > 0 && `the data in ${dataPlacesText(unsavedPlaces(vm))}`,

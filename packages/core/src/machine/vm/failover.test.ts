@@ -96,7 +96,7 @@ t.test('what is fenced goes only where the fencing watchdog works', (t) => {
   cluster.create('web');
   t.match(cluster.assign('web', 2), {
     ok: false,
-    error: { message: /has no fencing watchdog that works: systemd-run is missing/ },
+    error: { message: /has no working fencing watchdog: systemd-run is missing/ },
   });
   cluster.create('calm', { failover: 'stay' });
   t.match(cluster.assign('calm', 2), { ok: true });

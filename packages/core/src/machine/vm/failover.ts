@@ -38,7 +38,11 @@ function takeOff(tx: Transaction, vm: Vm, from: string, isPlanned: boolean): voi
   const about = { kind: 'vm', name: vm.name } as const;
   if (vm.deleting) {
     removeVm(tx, vm);
-    tx.event(about, 'Deleted', `its lease on ${from} has run out: what is left of it there goes once ${from} is back`);
+    tx.event(
+      about,
+      'Deleted',
+      `its lease on ${from} has run out: its leftovers there are removed once ${from} is back`,
+    );
     return;
   }
   const rest = withoutMove(vm);
@@ -75,21 +79,21 @@ export function applyVmFailover(tx: Transaction, command: VmCommand<'vmFailover'
   if (vm === undefined || vm.uid !== uid) return unchanged();
   if (vm.assignment?.hostId !== hostId || vm.assignment.epoch !== epoch) return unchanged();
   if (term !== command.term) {
-    const message = `VM ${name} was to fail over by the leader of term ${command.term}, and term ${term} has another: it decides again`;
+    const message = `VM ${name} does not fail over yet: the leader of term ${command.term} decided that, and the leader of term ${term} must decide again`;
     return no(ERROR_CODES.conflict, message, { name });
   }
   if (!isFenced(vm.spec)) {
-    return no(ERROR_CODES.refused, `VM ${name} stays with its host, and may run on there: it cannot fail over`, {
+    return no(ERROR_CODES.refused, `VM ${name} stays with its host, and may still run there: it cannot fail over`, {
       name,
     });
   }
   const host = tx.state.host(hostId);
   if (host?.restarting !== undefined) {
-    const message = `VM ${name} may run on while ${host.name} restarts its n3xd: it fails over once that is overdue`;
+    const message = `VM ${name} may keep running while ${host.name} restarts its n3xd: it fails over if the restart takes too long`;
     return no(ERROR_CODES.conflict, message, { name });
   }
   if (command.graceSeconds !== undefined && command.graceSeconds < graceSecondsOf(tx.state, vm, host ?? {})) {
-    return no(ERROR_CODES.conflict, `VM ${name} has a longer grace now, and may run on meanwhile`, { name });
+    return no(ERROR_CODES.conflict, `VM ${name} has a longer grace period now, and may still be running`, { name });
   }
   takeOff(tx, vm, hostName(host, hostId), host?.guestsOff === true);
   return done();

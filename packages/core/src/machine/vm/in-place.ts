@@ -78,7 +78,7 @@ function volumeListProblem(state: ClusterState, vm: Existing, spec: VmSpec, isRo
   const named = isRollback || state.vm(name) === undefined ? undefined : listChangeProblem(vm, volumeSpecs(spec));
   return (
     named ??
-    `the volumes of ${name} are not changed with its spec, so that none is ever let go by a line that was left out: attach, detach or create them by name, \`n3xctl volume attach|detach|create\``
+    `the volumes of ${name} cannot change through its spec, so that a missing line never drops a volume: use \`n3xctl volume attach|detach|create\``
   );
 }
 
@@ -134,7 +134,7 @@ function failoverProblem(
   if (assignment === null || isFenced(before) === isFenced(spec)) return undefined;
   const now = vmFailover(before);
   const wayOut = isSet ? setAdvice(name, before, spec, `--failover ${vmFailover(spec)}`) : 'upgrade all hosts';
-  return `${name} was started under failover ${now}, which cannot change while it has a host: say --failover ${now}, or ${wayOut}`;
+  return `${name} was started under failover ${now}, which cannot change while it has a host: use --failover ${now}, or ${wayOut}`;
 }
 
 function networkProblem(state: ClusterState, vm: Existing, spec: VmSpec): string | undefined {

@@ -181,7 +181,7 @@ t.test('a refused change changes nothing', async (t) => {
   const before = cluster.web;
   const refusals = [
     [[on('lan'), on('dmz', '10.0.1.9')], /VM db has it/],
-    [[on('lan', '10.0.0.1'), on('lan', '10.0.0.1')], /it asks for it twice/],
+    [[on('lan', '10.0.0.1'), on('lan', '10.0.0.1')], /the VM asks for it twice/],
     [[on('lna')], /network lna does not exist/],
   ] as const;
   for (const [interfaces, message] of refusals) t.match(cluster.change(...interfaces), { error: { message } });

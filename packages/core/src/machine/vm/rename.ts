@@ -166,7 +166,7 @@ export function applyVmRename(tx: Transaction, command: Rename): Verdict {
     if (!part.vms?.some(({ uid }) => uid === vm.uid)) continue;
     tx.put({ ...part, vms: part.vms.map((one) => (one.uid === vm.uid ? { ...one, name: to } : one)) });
   }
-  tx.event(aboutVm(name), 'Renamed', `is called ${to} now`);
-  tx.event(aboutVm(to), 'Renamed', `was called ${name} before`);
+  tx.event(aboutVm(name), 'Renamed', `was renamed to ${to}`);
+  tx.event(aboutVm(to), 'Renamed', `was renamed from ${name}`);
   return done({ notes: notes.join('\n') });
 }

@@ -235,7 +235,7 @@ export function applyVmRemoved(tx: Transaction, command: VmCommand<'vmRemoved'>,
   }
   // After a cancelled move, the same host may have started the VM again at the same epoch.
   if (command.moveIndex !== (vm.deleting ? undefined : moveOf(vm)?.index)) {
-    const message = `VM ${name} was removed for a move that was given up since: it is not gone`;
+    const message = `VM ${name} was removed from its host for a move that has since been cancelled: the VM still exists`;
     return no(ERROR_CODES.conflict, message, { name, hostId, epoch });
   }
   if (!vm.deleting && isLeaving(vm)) return finishMove(tx, cluster, vm);

@@ -107,7 +107,7 @@ t.test('what is not the time for it', (t) => {
   t.match(cluster.update('web', { vcpu: 2 }, { ifModifiedIndex: 1 }), refused(/^VM web has changed/, 'N3X_CONFLICT'));
   t.match(
     cluster.apply({ type: 'vmRollback', name: 'web' }),
-    refused('VM web has no earlier build that was ready: `n3xctl vm history web` shows what there was'),
+    refused('VM web has no earlier build that was ready: `n3xctl vm history web` lists its builds'),
   );
   t.match(
     cluster.apply({ type: 'vmRollback', name: 'web', to: 5 }),
@@ -118,7 +118,7 @@ t.test('what is not the time for it', (t) => {
   cluster.apply({ type: 'vmMove', name: 'web', uid, epoch, cause: 'migrate', targetId: 2 });
   t.match(
     cluster.update('web', { vcpu: 2 }),
-    refused('VM web is changing hosts: wait until it is where it goes', 'N3X_CONFLICT'),
+    refused('VM web is changing hosts: wait until it has arrived', 'N3X_CONFLICT'),
   );
   cluster.apply({ type: 'vmDelete', name: 'web' });
   t.match(
@@ -137,7 +137,7 @@ t.test('a change counts against the quotas of the project, and only what it asks
   t.match(
     cluster.update('shop.web', { vcpu: 4, memoryMib: 512 }),
     refused(
-      /^VM shop\.web cannot be changed so: project shop may have 4 vcpu at most, has 3, and 2 more are asked for\. Delete VMs of shop, or ask an admin to raise it: n3xctl project set shop vcpu=5/,
+      /^VM shop\.web cannot be updated: project shop may have 4 vcpu at most, has 3, and 2 more are asked for\. Delete VMs of shop, or ask an admin to raise it: n3xctl project set shop vcpu=5/,
     ),
   );
   t.match(

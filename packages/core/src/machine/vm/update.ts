@@ -137,7 +137,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
       refusal: no(ERROR_CODES.conflict, `VM ${vm.name} is being deleted: wait until it is gone`, { name: vm.name }),
     };
   if (vm.moving !== undefined || isArriving(vm)) {
-    const message = `VM ${vm.name} is changing hosts: wait until it is where it goes`;
+    const message = `VM ${vm.name} is changing hosts: wait until it has arrived`;
     return { refusal: no(ERROR_CODES.conflict, message, { name: vm.name }) };
   }
   if (vm.volumeTransfer !== undefined) {
@@ -169,7 +169,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
   if (differs !== undefined) return { refusal: differs };
   const draft = withNewAllocation(tx.state, vm, changed, next.restores);
   if ('refusal' in draft) return draft;
-  const against = quotaRefusal(tx.state, vm, draft.vm, 'be changed so') ?? placeRefusal(tx.state, vm, draft.vm);
+  const against = quotaRefusal(tx.state, vm, draft.vm, 'be updated') ?? placeRefusal(tx.state, vm, draft.vm);
   return against === undefined ? draft : { refusal: against };
 }
 
@@ -277,7 +277,7 @@ function rollbackTarget(state: ClusterState, vm: Vm, to: number | undefined): Pa
       found ??
       refused(
         vm,
-        `VM ${vm.name} has no earlier build that was ready: \`n3xctl vm history ${vm.name}\` shows what there was`,
+        `VM ${vm.name} has no earlier build that was ready: \`n3xctl vm history ${vm.name}\` lists its builds`,
       )
     );
   }
@@ -286,7 +286,7 @@ function rollbackTarget(state: ClusterState, vm: Vm, to: number | undefined): Pa
   const list = past.map(({ generation }) => generation).join(', ');
   return refused(
     vm,
-    `VM ${vm.name} cannot roll back to generation ${to}: ${list === '' ? 'it has no earlier build' : `kept are ${list}`}`,
+    `VM ${vm.name} cannot roll back to generation ${to}: ${list === '' ? 'it has no earlier build' : `the kept generations are ${list}`}`,
   );
 }
 
@@ -363,7 +363,7 @@ function giveUp(tx: Transaction, vm: Vm, why: string): TrialOutcome {
     const { memberOf } = vm;
     const asMember = memberOf !== undefined && template !== undefined && { memberOf: { ...memberOf, template } };
     putUpdate(tx, { ...draft, vm: { ...draft.vm, ...asMember } });
-    const message = `the build of generation ${revision.generation} failed: ${why}. Back to that of generation ${back.generation}`;
+    const message = `the build of generation ${revision.generation} failed: ${why}. The VM rolls back to generation ${back.generation}`;
     tx.event(aboutVm(vm.name), 'RolledBack', message, 'error');
     return 'back';
   }

@@ -150,7 +150,9 @@ t.test('a volume goes from one VM to another, with who wrote on it last', (t) =>
   t.match(lab.attach(uid, 'web'), { ok: true, changed: false }, 'twice is fine');
   t.match(
     lab.attach(uid, 'web', { as: 'data' }),
-    refusal(`volume ${uid} is old of VM web already, mounted at /old: detach it before it is attached otherwise`),
+    refusal(
+      `volume ${uid} is old of VM web already, mounted at /old: detach it before you attach it with other settings`,
+    ),
   );
   t.match(
     lab.attach(uid, 'db'),
@@ -173,19 +175,19 @@ t.test('nothing changes while something of the VM may write', (t) => {
   lab.report('db', 'failed');
   t.match(
     lab.detach(uid),
-    refusal('VM db is failed and shall run: stop it before its volumes are changed, `n3xctl vm stop db --wait`'),
+    refusal('VM db is failed and is set to run: stop it before its volumes are changed, `n3xctl vm stop db --wait`'),
   );
   lab.apply({ type: 'vmSetPower', name: 'db', power: 'stopped' });
   t.match(
     lab.detach(uid),
-    refusal('VM db is to be stopped, and n1 has not said yet that it is: its volumes can be changed then'),
+    refusal('VM db is stopping: its volumes can be changed once n1 has confirmed the stop'),
     'a start may be under way',
   );
   lab.report('db', 'stopped', lab.vm('db').generation - 1);
-  t.match(lab.detach(uid), refusal(/has not said yet/), 'said of what was before');
+  t.match(lab.detach(uid), refusal(/once n1 has confirmed the stop/), 'said of what was before');
   lab.report('db', 'stopped');
   lab.apply({ type: 'hostReachable', hostId: 1, reachable: false });
-  t.match(lab.detach(uid), refusal(/^VM db may run, as n1 is not heard from: stop it before/));
+  t.match(lab.detach(uid), refusal(/^VM db may be running, because n1 is unreachable: stop it before/));
   lab.apply({ type: 'hostReachable', hostId: 1, reachable: true });
   const { assignment, uid: vmUid } = lab.vm('db');
   const move = { name: 'db', uid: vmUid, epoch: assignment?.epoch ?? 0, cause: 'migrate' } as const;
@@ -236,14 +238,16 @@ t.test('what is refused, and why', (t) => {
   );
   t.match(
     lab.more('web', { name: 'big', sizeMib: 4096 }),
-    refusal('VM web cannot have volume big on n1, where it is: that host has 2G free of 4G in its pool default'),
+    refusal(
+      'VM web cannot have volume big on n1, where the volume is: that host has 2G free of 4G in its pool default',
+    ),
   );
   t.match(
     lab.more('web', { name: 'big', sizeMib: 1, pool: 'slow' }),
-    refusal('VM web cannot have volume big on n1, where it is: that host has no pool slow, but default, fast'),
+    refusal('VM web cannot have volume big on n1, where the volume is: that host has no pool slow, only default, fast'),
   );
   for (let i = 1; i < 16; i++) t.ok(lab.more('web', { name: `v${i}`, sizeMib: 1 }).ok);
-  t.match(lab.more('web', { name: 'v16', sizeMib: 1 }), refusal('VM web has 16 volumes, and no VM has more'));
+  t.match(lab.more('web', { name: 'v16', sizeMib: 1 }), refusal('VM web has 16 volumes, which is the limit'));
   lab.apply({ type: 'volumeDelete', uid: far });
   t.match(lab.attach(far, 'far'), refusal(`volume ${far} cannot become data of VM far: it is being deleted`));
   t.end();
@@ -300,7 +304,7 @@ t.test('a VM without a host takes volumes that can be in one place only', (t) =>
   t.match(
     lab.attach(far, 'new', { as: 'far' }),
     refusal(
-      `volume ${far} is on n2, and volume data of VM new on n1: a VM finds all its volumes on one host. Once it has its host, move it, \`n3xctl vm migrate new --to n2\``,
+      `volume ${far} is on n2, and volume data of VM new on n1: all volumes of a VM must be on one host. Once the VM has a host, move it with \`n3xctl vm migrate new --to n2\``,
     ),
   );
   t.ok(lab.more('new', { name: 'logs', sizeMib: 64 }).ok);
@@ -312,7 +316,7 @@ t.test('a VM without a host takes volumes that can be in one place only', (t) =>
   t.match(
     lab.attach(far, 'pinned'),
     refusal(
-      `volume ${far} is on n2, and VM pinned is to run on n1 alone: say \`n3xctl vm update pinned --host n2\` first`,
+      `volume ${far} is on n2, and VM pinned may run only on n1: run \`n3xctl vm update pinned --host n2\` first`,
     ),
   );
   t.end();
@@ -371,8 +375,7 @@ t.test('no update, edit or rollback changes the list of volumes', (t) => {
   lab.stop('db');
   const uid = lab.uid('db');
   lab.detach(uid);
-  const text =
-    /^the volumes of db are not changed with its spec, .*: attach, detach or create them by name, `n3xctl volume attach\|detach\|create`$/;
+  const text = /^the volumes of db cannot change through its spec, .*: use `n3xctl volume attach\|detach\|create`$/;
   t.match(
     lab.apply({ type: 'vmUpdate', name: 'db', spec: before.spec, rebuild: false }),
     refusal(/^an update does not add volume data to db/),
@@ -411,7 +414,7 @@ t.test('the last volume that leaves a VM lets it fail over, where its host can f
   t.match(
     lab.detach(uid),
     refusal(
-      'without a volume VM db would fail over, and on n1 no VM may run that does (no systemd): first run `n3xctl vm update db --failover off`',
+      'without a volume VM db would fail over, but n1 has no working fencing watchdog (no systemd): first run `n3xctl vm update db --failover off`',
     ),
   );
   lab.describe(1);
@@ -427,7 +430,10 @@ t.test('an assignment is not renewed on a host that takes none', (t) => {
   const uid = lab.uid('db');
   lab.detach(uid);
   lab.apply({ type: 'hostSet', name: 'n1', cordoned: true });
-  t.match(lab.attach(uid, 'web'), refusal('VM web cannot have volume data on n1, where it is: that host is cordoned'));
+  t.match(
+    lab.attach(uid, 'web'),
+    refusal('VM web cannot have volume data on n1, where the volume is: that host is cordoned'),
+  );
   t.match(lab.attach(uid, 'db'), { ok: true, changed: true }, 'who wrote on it last needs no later epoch');
   t.end();
 });
@@ -448,7 +454,7 @@ t.test('a host that was taken out has taken its volumes along', (t) => {
   lab.create('web');
   t.match(
     lab.attach(uid, 'web'),
-    refusal(`volume ${uid} is on n2, which is no member any more: it can be attached once that has joined again`),
+    refusal(`volume ${uid} is on n2, which is no longer a member: it can be attached once that host has joined again`),
   );
   t.end();
 });

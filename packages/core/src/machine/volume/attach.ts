@@ -72,7 +72,7 @@ function changeRefusal(state: ClusterState, vm: Vm, added?: Volume): Verdict | u
     );
   }
   if (spec.source.kind === 'flake') {
-    return refused(vm, `VM ${name} is made from a flake of yours, which says what disks it has: change it there`);
+    return refused(vm, `VM ${name} is made from a flake of yours, which declares its disks: change them there`);
   }
   if (added && liveRunner(state, vm, added) !== undefined) return volumesDifferRefusal(vm, 'given a volume');
   return (added && startingRefusal(state, vm, added)) ?? notStoppedRefusal(state, vm, 'changed');
@@ -92,7 +92,7 @@ function listRefusal(vm: Vm, { name, mountPoint }: Pick<Volume, 'name' | 'mountP
     return refused(vm, `VM ${vm.name} mounts its volume ${other.name} at ${mountPoint}: mount this one elsewhere`);
   }
   if (vmVolumes(vm).length >= VOLUMES_MAX)
-    return refused(vm, `VM ${vm.name} has ${VOLUMES_MAX} volumes, and no VM has more`);
+    return refused(vm, `VM ${vm.name} has ${VOLUMES_MAX} volumes, which is the limit`);
   return undefined;
 }
 
@@ -129,7 +129,7 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm, volume: string
   const reasons = against.map(describeMisfit).join(' and ');
   return no(
     ERROR_CODES.refused,
-    `VM ${after.name} cannot have volume ${volume} on ${host.name}, where it is: that host ${reasons}`,
+    `VM ${after.name} cannot have volume ${volume} on ${host.name}, where the volume is: that host ${reasons}`,
     { name: after.name, host: host.name, rules: against.map(({ rule }) => rule) },
   );
 }
@@ -140,7 +140,7 @@ function apartRefusal(state: ClusterState, vm: Vm, { uid, place }: StoredVolume)
     const where = place?.host ?? 'a host';
     return refused(
       vm,
-      `volume ${uid} is on ${where}, which is no member any more: it can be attached once that has joined again`,
+      `volume ${uid} is on ${where}, which is no longer a member: it can be attached once that host has joined again`,
     );
   }
   const { name, assignment, spec } = vm;
@@ -157,14 +157,14 @@ function apartRefusal(state: ClusterState, vm: Vm, { uid, place }: StoredVolume)
   if (other !== undefined) {
     return refused(
       vm,
-      `volume ${uid} is on ${place.host}, and volume ${other.name} of VM ${name} ${placeText(other)}: a VM finds all its volumes on one host. Once it has its host, move it, ${move}`,
+      `volume ${uid} is on ${place.host}, and volume ${other.name} of VM ${name} ${placeText(other)}: all volumes of a VM must be on one host. Once the VM has a host, move it with ${move}`,
     );
   }
   const { host } = spec.placement;
   if (host === undefined || host === place.host) return undefined;
   return refused(
     vm,
-    `volume ${uid} is on ${place.host}, and VM ${name} is to run on ${host} alone: say \`n3xctl vm update ${name} --host ${place.host}\` first`,
+    `volume ${uid} is on ${place.host}, and VM ${name} may run only on ${host}: run \`n3xctl vm update ${name} --host ${place.host}\` first`,
   );
 }
 
@@ -198,7 +198,7 @@ function there(vm: Vm, uid: string, command: VolumeCommand<'volumeAttach'>): Ver
   const where = asked.mountPoint === undefined ? 'not mounted' : `mounted at ${asked.mountPoint}`;
   return refused(
     vm,
-    `volume ${uid} is ${asked.name} of VM ${vm.name} already, ${where}: detach it before it is attached otherwise`,
+    `volume ${uid} is ${asked.name} of VM ${vm.name} already, ${where}: detach it before you attach it with other settings`,
   );
 }
 
@@ -462,11 +462,11 @@ function fenceRefusal(state: ClusterState, host: Host | undefined, before: Vm, a
   if (host === undefined || isFenced(before.spec) || !isFenced(after.spec) || host.facts?.fence?.works === true) {
     return undefined;
   }
-  const why = host.facts?.fence?.message ?? 'it has not been tried';
+  const why = host.facts?.fence?.message ?? 'it has not been tested yet';
   const { name } = before;
   return refused(
     before,
-    `without a volume VM ${name} would fail over, and on ${host.name} no VM may run that does (${why}): first run \`n3xctl vm update ${name} --failover ${inForce(state, 7) ? 'off' : 'stay'}\``,
+    `without a volume VM ${name} would fail over, but ${host.name} has no working fencing watchdog (${why}): first run \`n3xctl vm update ${name} --failover ${inForce(state, 7) ? 'off' : 'stay'}\``,
   );
 }
 
@@ -497,7 +497,9 @@ export function applyVolumeDetach(tx: Transaction, command: VolumeCommand<'volum
   if (against !== undefined) return against;
   put(tx, next);
   letGo(tx, next, volume, true);
-  const fate = volume.created ? `stays ${placeText(volume)} as ${uid}, of no VM` : 'was never made, and is forgotten';
+  const fate = volume.created
+    ? `stays ${placeText(volume)} as the detached volume ${uid}`
+    : 'was never created, and is removed';
   tell(tx, next, volume, 'VolumeDetached', `volume ${volume.name} of VM ${vm.name} ${fate}`);
   return done({ generation: next.generation });
 }

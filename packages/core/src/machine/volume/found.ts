@@ -52,7 +52,7 @@ function isPlausible(state: ClusterState, volumes: readonly GuestVolume[]): bool
 /** Ends the work that has begun with the recorded volumes. The host itself fails their pending snapshots. */
 function cancelWork(tx: Transaction, vm: Vm): void {
   const { name, uid } = vm;
-  const reason = 'its guest has used other volumes than its record has';
+  const reason = 'its guest has used volumes that differ from the recorded ones';
   const move = moveOf(vm);
   if (move !== undefined) applyVmMoveCancel(tx, { type: 'vmMoveCancel', name, uid, index: move.index, reason });
   for (const job of activeJobs(tx.state)) {

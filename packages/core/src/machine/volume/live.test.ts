@@ -64,5 +64,5 @@ t.test('a rollback to a snapshot that lacks an older volume names the volumes th
   lab.stop();
   lab.run({ type: 'volumeCreate', name: 'db', volume });
   const refusal = said(lab.apply({ type: 'vmRestore', name: 'db', snapshot: lab.all('user')[0]?.id ?? '' }));
-  t.match(refusal, /does not have volume log .*restore VOLUME first.. It has db\/data$/);
+  t.match(refusal, /does not have volume log .*restore VM\/VOLUME first.. It has db\/data$/);
 });

@@ -23,7 +23,7 @@ function about(uid: string): { kind: 'volume'; name: string } {
 /** Why a host cannot take a volume, as text to follow the host's name; undefined when it can. */
 function targetProblem(state: ClusterState, target: Host, volume: StoredVolume): string | undefined {
   if (target.membership === 'joining' || target.membership === 'leaving') return `is ${target.membership}`;
-  if (!target.reachable) return 'is not heard from';
+  if (!target.reachable) return 'is unreachable';
   if (target.cordonedSinceMs !== undefined) return 'is cordoned';
   const copiesMib = snapshotCopiesMib(state.indexes, target, volume);
   const problem = roomProblem(state, target, [{ pool: volume.pool, sizeMib: volume.sizeMib + copiesMib }]);
@@ -45,10 +45,10 @@ function movable(state: ClusterState, uid: string): { volume: StoredVolume; sour
   const volume = state.table('volume').get(uid);
   if (volume === undefined || volume.deleting === true) return refuse('it is being deleted');
   const source = state.host(volume.place?.hostId);
-  if (!volume.created || volume.place === undefined) return refuse('it was never made: there is nothing in it');
+  if (!volume.created || volume.place === undefined) return refuse('it was never created, so it has no data');
   if (volume.origin !== undefined) return refuse('it is being restored: try again when that is done');
   if (volume.poolMove !== undefined) return refuse('it moves to another pool: try again when that is done');
-  if (source === undefined) return refuse(`it was on ${volume.place.host}, which is no member any more`);
+  if (source === undefined) return refuse(`it was on ${volume.place.host}, which is no longer a member`);
   return { volume, source };
 }
 
@@ -68,12 +68,12 @@ export function applyVolumeMove(tx: Transaction, command: VolumeCommand<'volumeM
   if (volume.moving !== undefined) {
     if (volume.moving.targetId === target.id) return unchanged({ hostId: target.id });
     const now = hostNameOf(tx.state, volume.moving.targetId);
-    return refuse(`it moves to ${now} already: wait until it is there, or take that back with --cancel`);
+    return refuse(`it is already moving to ${now}: wait until it is there, or stop that with --cancel`);
   }
   if (target.id === source.id) return unchanged({ hostId: target.id });
-  if (!source.reachable) return refuse(`${source.name}, which has it, is not heard from`);
+  if (!source.reachable) return refuse(`its host ${source.name} is unreachable`);
   if (volume.former?.hostId === target.id) {
-    return refuse(`what it was copied from is still there: it goes once ${source.name} has been seen to have it`);
+    return refuse(`its old copy is still there, and is deleted once ${source.name} has confirmed the new one`);
   }
   const problem = targetProblem(tx.state, target, volume);
   if (problem !== undefined) return refuse(`${target.name} ${problem}`);
@@ -99,7 +99,7 @@ export function applyVolumeMoveCancel(tx: Transaction, command: VolumeCommand<'v
   if (volume?.moving === undefined) return unchanged();
   const { moving: _, ...rest } = volume;
   tx.put(rest);
-  tx.event(about(volume.uid), 'MoveCancelled', `stays on ${volume.place?.host ?? 'its host'}, as asked for`);
+  tx.event(about(volume.uid), 'MoveCancelled', `stays on ${volume.place?.host ?? 'its host'}, as requested`);
   return done();
 }
 
@@ -152,7 +152,7 @@ export function applyVolumeMoveCopied(tx: Transaction, command: VolumeCommand<'v
   // A retry would give the same result: the data on the host is older than expected, for example after a disk was
   // restored.
   if (command.epoch < volume.writer) {
-    return stay(`it was copied as of epoch ${command.epoch}, its newest data is of ${volume.writer}`);
+    return stay(`it was copied at epoch ${command.epoch}, but its newest data is from epoch ${volume.writer}`);
   }
   if (target.membership === 'leaving') return stay(`host ${target.name} is leaving`);
   // The target reports the disk usage once the volume has its final name there. Until then the old copy stays.
@@ -164,6 +164,6 @@ export function applyVolumeMoveCopied(tx: Transaction, command: VolumeCommand<'v
     writer: Math.max(volume.writer, command.epoch),
     ...(former === undefined ? {} : { former }),
   });
-  tx.event(about(volume.uid), 'Moved', `${volume.name} is on ${target.name}, off ${former?.host ?? 'its host'}`);
+  tx.event(about(volume.uid), 'Moved', `${volume.name} has moved to ${target.name} from ${former?.host ?? 'its host'}`);
   return done({ hostId: target.id });
 }

@@ -28,7 +28,7 @@ t.test('a move holds room in both pools until it ends, and leaves the spec alone
 
 t.test('what cannot work is refused with a way out', async (t) => {
   const cluster = new TwoPools();
-  t.match(said(cluster.ask('nvm')), /n1 has no pool nvm, but default, nvme$/);
+  t.match(said(cluster.ask('nvm')), /n1 has no pool nvm, only default, nvme$/);
   cluster.second(1, { sizeMib: 50 });
   t.match(said(cluster.ask()), /n1 has 50M free of 50M in its pool nvme, and 100M are needed$/);
   cluster.second(1, { mirror: 'drbd' });

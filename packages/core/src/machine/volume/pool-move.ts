@@ -143,7 +143,7 @@ export function cancelPoolMove(tx: Transaction, found: OwnedVolume, { pool, step
   const { uid, name, place } = volume;
   if (step === 'copy' || place === undefined) {
     put(tx, found, {});
-    tell(tx, volume, 'MoveCancelled', `stays in the pool ${volume.pool}, as asked for`);
+    tell(tx, volume, 'MoveCancelled', `stays in the pool ${volume.pool}, as requested`);
     return done();
   }
   const host = tx.state.host(place.hostId);

@@ -21,12 +21,18 @@ function mayWriteRefusal(state: ClusterState, vm: Vm, deed: string): Verdict | u
   const { name } = vm;
   if (vm.deleting) return no(ERROR_CODES.conflict, `VM ${name} is being deleted`, { name, deleting: true });
   if (vm.moving !== undefined) {
-    return no(ERROR_CODES.refused, `VM ${name} is changing hosts: its volumes can be ${deed} once it has`, { name });
-  }
-  if (vm.volumeTransfer !== undefined) {
-    return no(ERROR_CODES.refused, `the data of VM ${name} is being transferred: its volumes can be ${deed} then`, {
+    return no(ERROR_CODES.refused, `VM ${name} is changing hosts: its volumes can be ${deed} once it has arrived`, {
       name,
     });
+  }
+  if (vm.volumeTransfer !== undefined) {
+    return no(
+      ERROR_CODES.refused,
+      `the data of VM ${name} is being transferred: its volumes can be ${deed} afterwards`,
+      {
+        name,
+      },
+    );
   }
   // No job fills a volume whose host is gone.
   const hasHost = ({ place }: VmVolume) => state.host(place?.hostId) !== undefined || !inForce(state, 7);
@@ -38,7 +44,9 @@ function mayWriteRefusal(state: ClusterState, vm: Vm, deed: string): Verdict | u
   const host = state.host(vm.assignment.hostId);
   if (!MAY_WRITE.has(vm.status.phase) && host?.reachable === true) return undefined;
   const how =
-    host?.reachable === true ? `is ${vm.status.phase}` : `may run, as ${host?.name ?? 'its host'} is not heard from`;
+    host?.reachable === true
+      ? `is ${vm.status.phase}`
+      : `may be running, because ${host?.name ?? 'its host'} is unreachable`;
   const wayOut = host?.reachable === true ? `, \`n3xctl vm stop ${name} --wait\`` : '';
   return no(ERROR_CODES.refused, `VM ${name} ${how}: stop it before its volumes are ${deed}${wayOut}`, { name });
 }
@@ -54,12 +62,12 @@ export function notStoppedRefusal(state: ClusterState, vm: Vm, deed: string): Ve
   if (refusal !== undefined || vm.assignment === null) return refusal;
   const { name, power, status } = vm;
   if (power === 'running') {
-    const message = `VM ${name} is ${status.phase} and shall run: stop it before its volumes are ${deed}, \`n3xctl vm stop ${name} --wait\``;
+    const message = `VM ${name} is ${status.phase} and is set to run: stop it before its volumes are ${deed}, \`n3xctl vm stop ${name} --wait\``;
     return no(ERROR_CODES.refused, message, { name });
   }
   if (hasConfirmedStop(vm)) return undefined;
   const host = state.host(vm.assignment.hostId)?.name ?? 'its host';
-  const message = `VM ${name} is to be stopped, and ${host} has not said yet that it is: its volumes can be ${deed} then`;
+  const message = `VM ${name} is stopping: its volumes can be ${deed} once ${host} has confirmed the stop`;
   return no(ERROR_CODES.refused, message, { name });
 }
 

@@ -74,7 +74,7 @@ export function shortage(
 ): string | undefined {
   for (const { pool } of volumes) {
     const unassigned = freeMib(state, host, pool);
-    if (unassigned === undefined) return `has no pool ${pool}, but ${poolNames(host).join(', ')}`;
+    if (unassigned === undefined) return `has no pool ${pool}, only ${poolNames(host).join(', ')}`;
     const free = unassigned + spareMib(pool);
     const needed = volumes.reduce((sum, one) => sum + (one.pool === pool ? one.sizeMib : 0), 0);
     if (needed <= free) continue;

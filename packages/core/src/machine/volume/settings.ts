@@ -145,7 +145,7 @@ export function applyVolumeSet(tx: Transaction, { uid, changes }: VolumeCommand<
   if (same(next, volume.protection ?? {})) return unchanged();
   const problem = setProblem(tx.state, found, changes);
   if (problem !== undefined)
-    return no(ERROR_CODES.refused, `volume ${volume.name} cannot be set so: ${problem}`, { uid });
+    return no(ERROR_CODES.refused, `volume ${volume.name} cannot get these settings: ${problem}`, { uid });
   const protection = Object.keys(next).length === 0 ? undefined : next;
   const over = overQuota(tx.state, found, { protection }, `keep that many snapshots of ${volume.name}`);
   if (over !== undefined) return over;

@@ -127,7 +127,7 @@ export function applyVolumeRemoved(tx: Transaction, command: VolumeCommand<'volu
   if (volume === undefined) return unchanged();
   if (volume.deleting !== true || volume.place?.hostId !== command.hostId) {
     const { uid, hostId } = command;
-    return no(ERROR_CODES.refused, `volume ${uid} is not to be removed from host ${hostId}`, { uid, hostId });
+    return no(ERROR_CODES.refused, `volume ${uid} must not be removed from host ${hostId}`, { uid, hostId });
   }
   const { former, ...rest } = volume;
   // The old copy must be removed too. The record is deleted only after that.
@@ -157,7 +157,7 @@ export function applyVolumeDelete(tx: Transaction, command: VolumeCommand<'volum
   const { moving: _, ...rest } = volume;
   if (isGone) tx.delete(volume);
   else tx.put({ ...rest, deleting: true });
-  const how = isGone ? `forgotten: ${volume.place?.host ?? 'its host'} is no member any more` : 'to be removed';
+  const how = isGone ? `forgotten: ${volume.place?.host ?? 'its host'} is no longer a member` : 'to be removed';
   tx.event({ kind: 'volume', name: uid }, 'DeleteRequested', `${how}; it was ${placeText(volume)}`);
   return done();
 }
@@ -168,7 +168,7 @@ function recreateRefusal(tx: Transaction, vm: Vm, names: ReadonlySet<string>): V
   for (const volume of names) {
     if (vmVolumes(vm).some((one) => one.name === volume)) continue;
     const all = vmVolumes(vm).map((one) => one.name);
-    const hint = all.length === 0 ? 'it has none that n3x makes' : `it has ${all.join(', ')}`;
+    const hint = all.length === 0 ? 'it has no volumes that n3x manages' : `it has ${all.join(', ')}`;
     return no(ERROR_CODES.notFound, `VM ${name} has no volume ${volume}: ${hint}`, { kind: 'volume', name: volume });
   }
   return notStoppedRefusal(tx.state, vm, 'recreated') ?? cloningRefusal(tx.state, vm);
@@ -205,7 +205,7 @@ export function applyVolumeRecreate(tx: Transaction, command: VolumeCommand<'vol
   if (unusable !== undefined) return unusable;
   const what =
     renewed.length === 0
-      ? 'is recreated, without what it had on its host'
+      ? 'is recreated without the data that it had on its host'
       : `is recreated with ${images.length > 0 ? 'a new' : 'an empty'} ${renewed.join(', ')}`;
   const next: Vm = { ...rest, assignment, ...(volumes.length === 0 ? {} : { volumes }), generation: vm.generation + 1 };
   if (assignment === null && vm.power === 'running') {
@@ -228,7 +228,7 @@ export function applyVolumeRecreate(tx: Transaction, command: VolumeCommand<'vol
   tx.event(
     aboutVm(vm.name),
     'VolumesRecreated',
-    `${what}${kept === '' ? '' : `; what it had stays as ${kept}`}`,
+    `${what}${kept === '' ? '' : `; its old data is kept as ${kept}`}`,
     'warning',
   );
   return done();

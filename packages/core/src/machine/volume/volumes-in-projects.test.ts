@@ -76,7 +76,7 @@ t.test('a volume that is begun anew stays in its project, and what was there kee
   t.match(shop.apply(recreate('shop.db', ['data'])), {
     error: {
       message:
-        'VM shop.db is building and shall run: stop it before its volumes are recreated, `n3xctl vm stop shop.db --wait`',
+        'VM shop.db is building and is set to run: stop it before its volumes are recreated, `n3xctl vm stop shop.db --wait`',
     },
   });
   shop.stop('shop.db');

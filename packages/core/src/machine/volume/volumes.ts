@@ -166,7 +166,7 @@ export function draftVolumes(
     const refusal = takeRefusal(state, vm, asked, asked.from);
     const stored = state.table('volume').get(asked.from);
     if (refusal !== undefined || stored === undefined) {
-      return { ok: false, verdict: refusal ?? notFound('volume', asked.from, 'it went meanwhile') };
+      return { ok: false, verdict: refusal ?? notFound('volume', asked.from, 'it was deleted meanwhile') };
     }
     taken.push(stored);
     volumes.push(ownVolume(stored, asked));
@@ -233,7 +233,7 @@ export function releaseVolumes(tx: Transaction, vm: Vm): void {
     const isKept = volume.keep === true && volume.origin?.type !== 'outside' && !lacksSnapshot(tx.state, volume);
     letGo(tx, vm, volume, isKept);
     if (!volume.created) continue;
-    const fate = isKept ? `is kept ${placeText(volume)}` : `goes with VM ${vm.name}`;
+    const fate = isKept ? `is kept ${placeText(volume)}` : `is deleted with VM ${vm.name}`;
     tx.event({ kind: 'volume', name: volume.uid }, isKept ? 'Kept' : 'Deleted', `${volume.name} ${fate}`);
   }
 }

@@ -65,7 +65,7 @@ export function lagText({ name }: Pick<Follow, 'name'>, { cause, message, failur
     case 'missing':
       return `the commit has no configuration for it; add one, or leave it out with \`n3xctl follow set ${name} --select KEY=VALUE\``;
     case 'unwell':
-      return 'it was unwell or away before its turn; it catches up when it is well';
+      return 'it was unhealthy or unreachable before its turn; it catches up when it is healthy';
     case 'failed':
       return `this build has failed before, as \`n3xctl vm history\` shows; push a fix, or try again with \`n3xctl follow resume ${name}\``;
     case 'rollback':

@@ -66,9 +66,9 @@ function absenceOf(host: Host): [WarningCode, string] | undefined {
   if (membership === 'lost') return ['HostLost', `${name} was lost in a recovery: join it again, or remove it`];
   if (reachable || (membership !== 'voter' && membership !== 'learner')) return undefined;
   if (trouble !== undefined) return ['HostBehind', `${name} ${TROUBLE_TEXT[trouble]}`];
-  if (shutdownIndex !== undefined) return ['HostOff', `${name} was shut down in order, and is not back yet`];
+  if (shutdownIndex !== undefined) return ['HostOff', `${name} was shut down cleanly, and is not back yet`];
   if (restarting !== undefined && restarting.cause === undefined) return undefined;
-  return ['HostUnreachable', `the leader does not hear ${name}`];
+  return ['HostUnreachable', `the leader cannot reach ${name}`];
 }
 
 /** What the disks of a host have, and a recovered state has not. */

@@ -56,5 +56,5 @@ export function leaseTimingProblem(timing: LeaseTiming): string | undefined {
   const holds = holderLimitMs(timing);
   const needs = Math.ceil(2.5 * renewEveryMs(timing));
   if (holds >= needs) return undefined;
-  return `a host could hold a lease of ${timing.ttlMs} ms for ${holds} ms only, with clocks wrong by up to ${timing.clockError * 100} % and ${timing.fenceMarginMs} ms kept for fencing, and has to for ${needs} ms to bear a lost renewal: raise lease-ttl, or lower clock-error or fence-margin`;
+  return `a host could hold a lease of ${timing.ttlMs} ms for ${holds} ms only, with a clock error of up to ${timing.clockError * 100} % and ${timing.fenceMarginMs} ms kept for fencing, but needs ${needs} ms to survive a lost renewal: raise lease-ttl, or lower clock-error or fence-margin`;
 }

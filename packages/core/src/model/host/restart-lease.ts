@@ -34,5 +34,5 @@ export function restartLeaseProblem(settings: ClusterSettings): string | undefin
   const seconds = restartLeaseSeconds(settings);
   const ttlSeconds = leaseTimingOf(settings).ttlMs / 1000;
   if (seconds === 0 || seconds > ttlSeconds) return undefined;
-  return `a restart lease of ${seconds} s is no longer than the ${ttlSeconds} s that a lease lasts anyhow: raise restart-lease, or set it to 0 for none`;
+  return `a restart lease of ${seconds} s is no longer than the ${ttlSeconds} s of a normal lease: raise restart-lease, or set it to 0 for none`;
 }

@@ -14,7 +14,10 @@ export const linkFiguresSchema = z
   .strictObject({
     latency: z
       .strictObject({ minMs: ms, maxMs: ms, slowPermille: permille, slowMs: ms })
-      .refine(({ minMs, maxMs, slowMs }) => minMs <= maxMs && maxMs <= slowMs, 'minMs, maxMs and slowMs must not fall'),
+      .refine(
+        ({ minMs, maxMs, slowMs }) => minMs <= maxMs && maxMs <= slowMs,
+        'minMs, maxMs and slowMs must be in ascending order',
+      ),
     bytesPerSecond: z.int().min(1_000).max(1_250_000_000),
     lossPermille: permille,
     duplicatePermille: permille,

@@ -10,7 +10,7 @@ export const BRIDGES_MAX = 256;
 export const bridgeNameSchema = z
   .string()
   .regex(/^[A-Za-z0-9._-]{1,15}$/, 'the name of a bridge is 1 to 15 characters from A-Z a-z 0-9 . _ -')
-  .refine((name) => !name.startsWith('n3-'), 'n3x makes the links n3-... itself: name a bridge of the hosts');
+  .refine((name) => !name.startsWith('n3-'), 'the names n3-... are reserved for n3x: name a bridge of the hosts');
 
 /** Why a host with these bridges cannot use `bridge`. Undefined if it can, or if its report cannot tell. */
 export function bridgeProblem(bridges: readonly string[] | undefined, bridge: string): LinkProblem | undefined {

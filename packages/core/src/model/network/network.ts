@@ -127,7 +127,7 @@ export const networkLinkSchema = z
     if (trunk === undefined) {
       if (untagged) fail('untagged', 'only a trunk needs this: leave it out');
     } else if (bridge === undefined) fail('trunk', 'only a network on a bridge can be a trunk');
-    else if (trunk.includes(UNTAGGED_VLAN)) fail('trunk', `${isUntagged}: say untagged instead`);
+    else if (trunk.includes(UNTAGGED_VLAN)) fail('trunk', `${isUntagged}: write untagged instead`);
     else if (new Set(trunk).size < trunk.length) fail('trunk', 'a VLAN is named twice');
     else if (vlan !== undefined && trunk.includes(vlan)) fail('trunk', `VLAN ${vlan} cannot be tagged and untagged`);
     else if (vlan !== undefined && untagged) fail('trunk', `untagged frames belong to VLAN ${vlan}: leave one out`);

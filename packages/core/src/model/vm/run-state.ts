@@ -26,7 +26,7 @@ const CRASHES: ReadonlyMap<string, string> = new Map([
   ['internal-error', 'KVM could not execute the guest'],
   ['guest-panicked', "the guest's kernel has panicked"],
   ['watchdog', 'the guest hung, and its watchdog device has expired'],
-  ['shutdown', 'the guest has shut down, but QEMU did not end'],
+  ['shutdown', 'the guest has shut down, but QEMU did not exit'],
   ['suspended', 'the guest has suspended itself'],
   ['debug', 'the guest has stopped at a breakpoint'],
 ]);

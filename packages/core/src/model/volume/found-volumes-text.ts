@@ -30,7 +30,7 @@ export function foundVolumesText(vm: Vm, found: GuestVolumes): string {
   const wayOut = `Stop it, and run \`n3xctl vm resolve-volumes ${vm.name} --keep found\`, or \`--keep recorded\``;
   const home = vm.volumes?.[0]?.place?.host ?? found.host;
   const since = home === found.host ? '' : ` If it has run on ${home} since, that data is newer.`;
-  return `a recovery has lost a change of its volumes: its guest on ${found.host} ${differenceText(vm, found)}.${since} ${wayOut}`;
+  return `a cluster recovery lost a change to its volumes: its guest on ${found.host} ${differenceText(vm, found)}.${since} ${wayOut}`;
 }
 
 /** Why nothing may restart, copy or move a VM. Undefined if its volumes are as recorded. */

@@ -47,7 +47,7 @@ export function clonedForwards(forwards: Forward[]): Cloned<Forward[]> {
 
 /** The clone of a member belongs to no set. */
 export function clonedLabels({ [SET_LABEL]: set, ...value }: Record<string, string>): Cloned<Record<string, string>> {
-  return { value, leftOut: set === undefined ? [] : [`the place in the set ${set}`] };
+  return { value, leftOut: set === undefined ? [] : [`the membership in the set ${set}`] };
 }
 
 /** For a field that a clone does not get at all. `noun` comes before each of its values. */
