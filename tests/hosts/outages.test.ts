@@ -74,6 +74,34 @@ await t.test('a guest that is frozen while it writes leaves its volume alone, an
   await stage.back();
 });
 
+await t.test('a guest that gets its failover while it runs is frozen before it runs elsewhere', async (t) => {
+  await createVm(lab, 'late', { args: ['--failover', 'off'] });
+  const host = hostOf('late');
+  const [before] = lab.watch.running('late');
+  const unit = () => host.unit('microvm@late.service', ['MainPID', 'KillSignal', 'NeedDaemonReload']);
+  const { MainPID, KillSignal } = await unit();
+  t.equal(KillSignal, '15', 'its unit has started without the fence');
+  await host.must(['n3xctl', 'vm', 'update', 'late', '--failover', 'restart', '--wait'], { timeoutMs: WAIT_MS });
+  t.same(await unit(), { MainPID, KillSignal: '9', NeedDaemonReload: 'no' });
+  t.match(lab.watch.running('late'), [{ pid: before?.pid, startTicks: before?.startTicks }]);
+  const firstBoot = await until('it counts', WAIT_MS, async () => lab.watch.heard('late')?.boot);
+  // n3xd must have no part in the freeze.
+  await host.signalDaemon('SIGSTOP');
+  await host.cable(false);
+  await until('it runs elsewhere', WAIT_MS, async () =>
+    lab.watch.running('late').some((one) => one.host !== host.name),
+  );
+  t.match(await host.must(['cat', `/proc/${MainPID}/status`]), /^State:\s+T /m, 'the first guest is frozen');
+  await until('the second guest counts', WAIT_MS, async () => lab.watch.heard('late')?.boot !== firstBoot);
+  await host.signalDaemon('SIGCONT');
+  await countAnew(host);
+  await host.cable(true);
+  await until('the first guest is gone', WAIT_MS, async () => (await unit())['MainPID'] === '0');
+  await hostOf('late').must(['n3xctl', 'vm', 'delete', 'late', '--yes', '--wait'], { timeoutMs: WAIT_MS });
+  await stage.back();
+  t.same(lab.watch.violations, []);
+});
+
 await t.test('all hosts lose their power: the VMs come back with them, and the volume is whole', async (t) => {
   const before = lives();
   await Promise.all(lab.hosts.map((host) => host.crash()));

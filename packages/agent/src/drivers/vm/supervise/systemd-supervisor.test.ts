@@ -34,7 +34,7 @@ begin() {
 case $verb in
   cat) echo "ConditionPathExists=/state/%i/current/bin/microvm-run" ;;
   start) rm -f stopped; if [ -e late ]; then : >queued; elif [ ! -e fail ] && [ ! -e never ]; then begin; fi ;;
-  daemon-reload) cat units/*/50-n3x.conf >>loaded 2>/dev/null; : ;;
+  daemon-reload) rm -f unloaded; cat units/*/50-n3x.conf >>loaded 2>/dev/null; : ;;
   is-system-running) if [ -e stopping ]; then echo stopping; exit 1; else echo running; fi ;;
   stop)
     case $unit in
@@ -43,6 +43,7 @@ case $verb in
     esac ;;
   kill) kill -9 "$(cat pid)" ;;
   show)
+    case $2 in *=NeedDaemonReload) [ -e unloaded ] && echo NeedDaemonReload=yes || echo NeedDaemonReload=no; exit ;; esac
     echo "Type=$(cat type 2>/dev/null || echo simple)"
     if [ -e queued ]; then
       # Loaded anew for this start, with its conditions not looked at yet.
@@ -403,4 +404,18 @@ t.test('a unit that runs comes onto the lists of the watchdog, and off them', as
     'not without its drop-in',
   );
   await supervisor.stop('web', 5000);
+});
+
+t.test('systemd loads a drop-in that an earlier n3xd has only written, before a fence or a start counts', async (t) => {
+  const { supervisor, runner, directory, marker } = await setUp(t);
+  const fenced = { ...cause(0), fenced: true };
+  const isLoaded = async () => !(await readdir(directory)).includes('unloaded');
+  await supervisor.start('web', runner, fenced);
+  await writeFile(join(directory, 'unloaded'), '');
+  t.ok(await supervisor.keepFenced('web', await marker(), { fenced: true, freezes: true }, true));
+  t.ok(await isLoaded());
+  await supervisor.stop('web', 5000);
+  await writeFile(join(directory, 'unloaded'), '');
+  await supervisor.start('web', runner, fenced);
+  t.ok(await isLoaded());
 });

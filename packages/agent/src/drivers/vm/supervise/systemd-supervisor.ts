@@ -295,12 +295,12 @@ export class SystemdSupervisor implements Supervisor {
     await this.forget(name);
   }
 
-  async keepFenced(name: string, { run }: Marker, rules: UnitRules): Promise<boolean> {
+  async keepFenced(name: string, { run }: Marker, rules: UnitRules, isChanging = false): Promise<boolean> {
     const { fenced } = rules;
     const unit = unitOf(name);
     if (fenced) await this.#listMain(name, run);
     if (!fenced && this.#fence.knows('units', unit)) await this.#fence.unlistUnit(unit);
-    const why = await this.#changeUnit(name, rules);
+    const why = await this.#changeUnit(name, rules, isChanging);
     // Only the drop-in keeps systemd from continuing a frozen process.
     await this.#fence.keepFreezing(name, why === undefined ? freezable(run, rules) : undefined);
     if (why !== undefined) this.#log('microvm.unitNotChanged', { vm: name, error: why });
@@ -319,14 +319,18 @@ export class SystemdSupervisor implements Supervisor {
   }
 
   async #forbidRestarts(name: string, rules: UnitRules): Promise<void> {
-    const why = await this.#changeUnit(name, rules);
+    const why = await this.#changeUnit(name, rules, true);
     if (why === undefined) return;
     await this.#over(name, undefined);
     throw new DriverFailure('StartFailed', `cannot stop systemd from restarting ${unitOf(name)}: ${why}`, true);
   }
 
-  /** Ensures that n3x's drop-in is in force. Returns the obstacle if it is not. */
-  async #changeUnit(name: string, { fenced, notified, stopSeconds }: UnitRules): Promise<string | undefined> {
+  /**
+   * Ensures that n3x's drop-in is in force. Returns the obstacle if it is not. With `asks`, it also asks systemd whether that has
+   * loaded the file: an earlier n3xd may have ended between the write and the reload.
+   */
+  async #changeUnit(name: string, rules: UnitRules, asks = false): Promise<string | undefined> {
+    const { fenced, notified, stopSeconds } = rules;
     // If a daemon hangs between its decision and the start, the deadline may pass first. The gate then prevents the
     // start.
     const gate = fenced ? this.#fence.gate : undefined;
@@ -339,7 +343,8 @@ export class SystemdSupervisor implements Supervisor {
       const notifies = notified === true && (await this.#notifies(name));
       const environment = this.#options.environment?.();
       const start = { gate, command, runner, shutdown, stopSeconds, notifies, environment };
-      if (!(await changeUnit(this.#runtimeUnits, unitOf(name), start))) return undefined;
+      const isChanged = await changeUnit(this.#runtimeUnits, unitOf(name), start);
+      if (!isChanged && !(asks && (await this.#needsReload(name)))) return undefined;
       const { code, stderr, spawnError } = await this.#systemctl(['daemon-reload']);
       if (code === 0) return undefined;
       // Otherwise the next check would assume that systemd has loaded the file.
@@ -348,6 +353,10 @@ export class SystemdSupervisor implements Supervisor {
     } catch (error) {
       return error instanceof Error ? error.message : String(error);
     }
+  }
+
+  async #needsReload(name: string): Promise<boolean> {
+    return /^NeedDaemonReload=yes$/m.test(await this.#properties(name, 'NeedDaemonReload'));
   }
 
   /** Whether the started runner, or the one about to start, reports the guest's condition to systemd. */
