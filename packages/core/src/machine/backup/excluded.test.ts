@@ -6,8 +6,11 @@ import { vmVolumes } from '../../model/vm/vm.ts';
 import { emptyVolumeNotes, savedGapNotes } from '../../notes/backup-gaps.ts';
 import { notesOn } from '../../notes/notes.ts';
 import type { Command } from '../command.ts';
+import { MirrorLab, there } from '../mirror/test-cluster.ts';
+import { newestReplica } from '../snapshot/replicas.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
 import { planRestore, restoredSpec } from './draft.ts';
+import { inPlaceProblem } from './in-place.ts';
 import { inPlaceNotes } from './in-place-plan.ts';
 import { activeJobs } from './queue.ts';
 import { restoreCommand } from './restore-command.ts';
@@ -161,6 +164,48 @@ t.test('after the loss of its host, it comes back empty, and the old record stay
     [lab.db.volumes?.[0]?.madeFrom, lab.state.table('volume').get(lost)?.replaced?.by],
     [undefined, 'restore'],
   );
+});
+
+t.test('it is not emptied while a replica has its data, and both ways out work', async (t) => {
+  for (const keeps of [true, false]) {
+    const lab = new Lab();
+    lab.run({ type: 'volumeSet', uid: lab.uid(), changes: { replicateSeconds: 300 } });
+    const backup = lab.save();
+    lab.reach(1, false);
+    lab.run({ type: 'hostRemove', name: 'n1', force: false });
+    lab.members([2, 3]);
+    lab.run({ type: 'hostRemoved', hostId: 1 });
+    t.throws(() => lab.inPlace(backup, 2), /data is not in the backup, and only its replica is left: .*vm failover db/);
+    const snapshot = there(newestReplica(lab.state, lab.db)).snapshot.id;
+    if (keeps) lab.run({ type: 'vmUseReplica', name: 'db', snapshot, host: 'n2', acceptLoss: true });
+    else lab.run({ type: 'volumeRecreate', name: 'db', volumes: ['data'] });
+    const uid = lab.uid();
+    t.match(lab.inPlace(backup, 2), /excludes data/);
+    t.strictSame(lab.fill(), ['log']);
+    if (keeps) lab.stop();
+    lab.exchange();
+    t.strictSame([lab.uid(), lab.db.volumes?.[0]?.madeFrom?.type], [uid, keeps ? 'replica' : undefined]);
+  }
+});
+
+t.test('it is not emptied while a mirror has its data', async (t) => {
+  const lab = new MirrorLab();
+  lab.apply({ type: 'volumeSet', uid: lab.running(), changes: { backup: false } });
+  lab.apply({ type: 'hostReachable', hostId: 1, reachable: false });
+  lab.remove(1);
+  const problem = inPlaceProblem(lab.state, there(lab.state.vm('db')), [], there(lab.state.host(2)));
+  t.match(problem, /data is not in the backup, and only its mirror is left: .*vm start db/);
+});
+
+t.test('a restore does not claim to keep the data of a volume that is missing', async (t) => {
+  const lab = new Lab();
+  const backup = lab.save();
+  lab.stop();
+  lab.volumes.get(1)?.delete(lab.uid());
+  lab.settle();
+  const notes = lab.inPlace(backup, 1);
+  t.match(notes, /cannot start yet, because its volume data is lost, .*recreate-volumes db --volume data/);
+  t.notMatch(notes, /keeps its present data/);
 });
 
 t.test('a restored VM that is protected keeps the backups of its original', async (t) => {

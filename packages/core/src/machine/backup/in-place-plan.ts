@@ -15,7 +15,7 @@ import { newestReplica } from '../snapshot/replicas.ts';
 import type { ClusterState } from '../state/state.ts';
 import { buildCauses } from '../vm/spec-changes.ts';
 import { overcommitNotes } from '../volume/thin.ts';
-import { emptiedVolumes, inPlaceProblem, isLost, roomInPlace } from './in-place.ts';
+import { emptiedVolumes, inPlaceProblem, isLost, lostVolumeText, roomInPlace } from './in-place.ts';
 import { activeJobs } from './queue.ts';
 
 /** Maximum number of fields that a note names. */
@@ -73,7 +73,10 @@ function* volumeNotes(state: ClusterState, vm: Vm, manifest: Manifest): Generato
   const emptied = emptiedVolumes(state, vm, manifest.volumes).map(({ name }) => name);
   if (emptied.length > 0)
     yield `${vm.name} gets empty volumes for ${emptied.join(', ')}: that data was excluded from backups, and lost with its host`;
-  const lacking = has.filter((name) => !saved.includes(name) && !emptied.includes(name));
+  const staying = vmVolumes(vm).filter(({ name }) => !saved.includes(name) && !emptied.includes(name));
+  for (const one of staying.filter((one) => isLost(state, one)))
+    yield `${vm.name} cannot start yet, because ${lostVolumeText(state, vm, one)}`;
+  const lacking = staying.flatMap((one) => (isLost(state, one) ? [] : one.name));
   const excluded = lacking.filter((name) => manifest.excluded?.some((one) => one.name === name));
   if (excluded.length > 0)
     yield `the backup excludes ${excluded.join(', ')}, so ${vm.name} keeps its present data there`;

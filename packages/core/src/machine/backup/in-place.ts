@@ -6,7 +6,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { BackupJob, Replaces } from '../../model/backup/backup-job.ts';
 import type { Host } from '../../model/host/host.ts';
-import { copyMib, poolEngine } from '../../model/mirror/mirror.ts';
+import { canTakeOver, copyMib, poolEngine } from '../../model/mirror/mirror.ts';
 import { withRoom } from '../../model/placement/reservation.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
@@ -26,6 +26,7 @@ import { peerProblem } from '../mirror/fill-problem.ts';
 import { dataRefusal } from '../project/quota.ts';
 import { leaveNewerRounds } from '../snapshot/failover.ts';
 import { cloningRefusal } from '../snapshot/find.ts';
+import { newestReplica } from '../snapshot/replicas.ts';
 import { oldLineAt, type Replacement, roomBesideProblem, storeReplaced, withRestored } from '../snapshot/restore.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -47,11 +48,28 @@ function namesake(vm: Vm, { name }: Pick<Saved, 'name'>): VmVolume | undefined {
   return vmVolumes(vm).find((one) => one.name === name);
 }
 
-/** The excluded volumes of a VM that were lost with their host. It could not start without them, so it gets empty ones. */
+/** What another host has of a lost volume, and the command that continues with it. Undefined if no host has its data. */
+function survivorOf(state: ClusterState, vm: Vm, volume: VmVolume): { copy: string; command: string } | undefined {
+  if (volume.origin !== undefined) return undefined;
+  if ([...state.hosts()].some((host) => canTakeOver(volume, host)))
+    return { copy: 'mirror', command: `vm start ${vm.name} --wait` };
+  return newestReplica(state, vm) && { copy: 'replica', command: `vm failover ${vm.name}` };
+}
+
+/** The ways out for a lost volume that the backup lacks. */
+export function lostVolumeText(state: ClusterState, vm: Vm, volume: VmVolume): string {
+  const recreate = `\`n3xctl vm recreate-volumes ${vm.name} --volume ${volume.name}\``;
+  const survivor = survivorOf(state, vm, volume);
+  return survivor === undefined
+    ? `its volume ${volume.name} is lost, and not in the backup: run ${recreate}`
+    : `its volume ${volume.name} is not in the backup, and only its ${survivor.copy} is left: run \`n3xctl ${survivor.command}\` to keep that data, or ${recreate} to give it up`;
+}
+
+/** The excluded volumes of a VM that no host has any more. It could not start without them, so it gets empty ones. */
 export function emptiedVolumes(state: ClusterState, vm: Vm, saved: readonly Pick<Saved, 'name'>[]): Saved[] {
   return vmVolumes(vm)
     .filter((one) => isExcluded(one) && one.created && state.host(one.place?.hostId) === undefined)
-    .filter(({ name }) => !saved.some((one) => one.name === name))
+    .filter((one) => !saved.some(({ name }) => name === one.name) && survivorOf(state, vm, one) === undefined)
     .map((one) => ({ ...one, dataMib: 0 }));
 }
 
@@ -116,8 +134,7 @@ export function inPlaceProblem(state: ClusterState, vm: Vm, given: readonly Save
   const unsaved = vmVolumes(vm).find(
     (one) => isLost(state, one) && one.place?.hostId !== host.id && !saved.some(({ name }) => name === one.name),
   );
-  if (unsaved !== undefined)
-    return `its volume ${unsaved.name} is lost, and not in the backup: run \`n3xctl vm recreate-volumes ${vm.name} --volume ${unsaved.name}\`, and repeat this`;
+  if (unsaved !== undefined) return `${lostVolumeText(state, vm, unsaved)}, and repeat this`;
   const misfit =
     volumesProblem(state, vm, saved) ??
     placeProblem(state, vm, saved, host.id) ??
