@@ -39,6 +39,24 @@ class Scene extends RecordScene {
     return DEVICE.test(await this.sh(hostName ?? '', `ls -l /proc/${status.pid}/fd`));
   }
 
+  /** Moves the volume `data` of a guest that writes to another pool of its host, and checks it through the same connection. */
+  async moveDisk(t: Test, name: string, pool: string): Promise<void> {
+    const guest = this.guest(name);
+    await guest.advance();
+    await this.ctl(`volume move ${name}/data --pool ${pool} --wait`);
+    const volume = JSON.parse(await this.ctl(`volume show ${name}/data -o json`)) as VolumeView;
+    t.equal(volume.pool, pool);
+    // LVM and ZFS remove a device only after QEMU has closed it.
+    await this.waitFor('the old image is gone', async () => {
+      const images = await this.sh(volume.host ?? '', `find /srv -mindepth 2 -maxdepth 2 -name '*${volume.uid}*'`);
+      return images.trim() === `/srv/${pool}/${volume.uid}`;
+    });
+    await guest.advance();
+    const last = await guest.stop();
+    t.equal(await guest.found(), last, `${name} has all its records in ${pool}`);
+    await guest.write();
+  }
+
   /** Waits until n1 has a replica of `db` from after now. */
   async replicated(): Promise<void> {
     const nowMs = Number(await this.sh('n2', 'date +%s%3N'));
@@ -139,6 +157,21 @@ const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> 
     t.ok(await scene.hasDevice('web'));
     const usedMib = Number(await scene.sh('n2', scene.layout.used)) / MIB;
     t.ok(usedMib > 0 && usedMib < 48, `its 64 MiB take ${usedMib.toFixed(1)}`);
+  },
+
+  async 'the disk of web moves from a directory to a block pool and back, while web writes'(t, scene) {
+    // Only n1 has both kinds of pools.
+    await scene.moveLive(t, 'web', 'n1');
+    await scene.waitFor('n2 has deleted its copy', async () => {
+      const { volumes = [] } = await scene.cluster.vm('web');
+      return volumes.every(({ former }) => former === undefined);
+    });
+    await scene.moveDisk(t, 'web', 'default');
+    t.ok(await scene.hasDevice('web'));
+    await scene.moveDisk(t, 'web', 'mixed');
+    t.notOk(await scene.hasDevice('web'));
+    t.notMatch(await scene.guest('web').ask('dmesg'), /I\/O error/);
+    await scene.moveLive(t, 'web', 'n2');
   },
 
   async 'web moves cold to a directory and back'(t, scene) {
