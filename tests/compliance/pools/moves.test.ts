@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { chmod, chown, mkdtemp, open, readdir, readFile, readlink, rm, statfs, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { exec } from '@n3x/agent/base/exec';
-import { findDisk } from '@n3x/agent/drivers/guests/guest-disks';
+import { findDisk, isOnCopy } from '@n3x/agent/drivers/guests/guest-disks';
 import { withControl } from '@n3x/agent/drivers/guests/guest-pause';
 import { type DiskGuest, diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
 import { PoolMover } from '@n3x/agent/drivers/storage/pool-moves/pool-mover';
@@ -229,7 +229,9 @@ for (const hasPivoted of [true, false]) {
       if (hasPivoted) await guest.ask('job-complete', { id: 'n3x-copy-0' });
       if (hasPivoted)
         await until('the pivot', WAIT_MS, async () => /concluded/.test(JSON.stringify(await guest.ask('query-jobs'))));
+      t.equal(await withControl(guest, isOnCopy), hasPivoted);
       await host.newMover().discard(host.volume('fast'));
+      t.equal(await withControl(guest, isOnCopy), false);
       t.same(await host.found(), hasPivoted ? ['slow 0', 'fast 5'] : ['slow 0']);
       t.match(await guest.ask('query-status'), { running: true });
       await host.write();

@@ -41,6 +41,7 @@ export const NOTE_LEVELS = {
   ReplicasWait: 'warning',
   BackupsWait: 'effect',
   PoolLeftBehind: 'hint',
+  PoolNeedsRestart: 'hint',
   PoolDiffers: 'hint',
 
   BackupsEnd: 'warning',

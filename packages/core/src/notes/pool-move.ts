@@ -10,7 +10,7 @@ import { volumeSpecs } from '../machine/volume/volumes.ts';
 import type { Note } from '../model/note.ts';
 import { isMachineVolume } from '../model/vm/boot-limits.ts';
 import { type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
-import { isPoolInMemory, poolNames } from '../model/volume/pool.ts';
+import { isPoolInMemory, isThinPool, poolNames } from '../model/volume/pool.ts';
 import { DEFAULT_POOL, lineOf, type VmVolume } from '../model/volume/volume.ts';
 
 function* ofSnapshots(state: ClusterState, { volume, vm }: OwnedVolume, moved: VmVolume): Generator<Note> {
@@ -57,6 +57,11 @@ function* ofVm(state: ClusterState, vm: Vm, volume: VmVolume, pool: string): Gen
   for (const one of isMachineVolume(volume) ? [] : small.filter(({ poolMove }) => poolMove === undefined)) {
     const message = `${one.name} stays in the pool ${one.pool}: \`n3xctl volume move ${one.uid} --pool ${pool}\` moves it too`;
     yield { code: 'PoolLeftBehind', message };
+  }
+  const own = state.host(volume.place?.hostId);
+  if (vm.power === 'running' && own !== undefined && isThinPool(own, pool) && !isThinPool(own, volume.pool)) {
+    const message = `restart ${name} after the move, when you can. Until then, a full pool ${pool} may give the guest I/O errors instead of pausing it`;
+    yield { code: 'PoolNeedsRestart', message };
   }
   const others = [...state.hosts()].filter(({ id }) => id !== volume.place?.hostId);
   const lacking = others.filter((host) => poolNames(host).includes(volume.pool) && !poolNames(host).includes(pool));

@@ -1,6 +1,7 @@
 /** The drives of a running QEMU (qemu-qmp-ref(7), `query-block` and `block_resize`). */
 
 import { realpath } from '../../base/disk.ts';
+import { exists } from '../../base/files.ts';
 import { pathOf } from '../qmp/process-arguments.ts';
 import type { Qmp } from '../qmp/qmp.ts';
 import { endViews } from './disk-views.ts';
@@ -19,6 +20,15 @@ export function pathIn(file: string): string {
 /** The uid of the volume of a drive that has moved to another pool. QEMU goes on naming the copy that it has opened. */
 export function movedVolume(file: string): string | undefined {
   return OF_COPY.exec(pathIn(file))?.[1];
+}
+
+/** Whether a drive has switched to a copy that is not the volume yet. Writes to it would be lost if QEMU ended. */
+export async function isOnCopy(control: Qmp): Promise<boolean> {
+  for (const { inserted } of await control.execute('query-block')) {
+    if (inserted !== undefined && movedVolume(inserted.file) !== undefined && (await exists(pathIn(inserted.file))))
+      return true;
+  }
+  return false;
 }
 
 /** The name of the drive that has an image, its name for that file, and the size that the guest sees. Undefined when there is none. */

@@ -3,7 +3,7 @@
  * name the socket, relative to its directory, as microvm.nix does.
  */
 export const QEMU_ON_FULL_DISK = `
-  const { existsSync } = require('node:fs');
+  const { existsSync, readFileSync } = require('node:fs');
   let paused = true;
   require('node:net').createServer((socket) => {
     socket.on('error', () => socket.destroy());
@@ -11,7 +11,8 @@ export const QEMU_ON_FULL_DISK = `
     require('node:readline').createInterface({ input: socket }).on('line', (line) => {
       const { execute, id } = JSON.parse(line);
       if (execute === 'cont') paused = !existsSync('room');
-      const said = execute === 'query-status' ? { status: paused ? 'io-error' : 'running', running: !paused } : [];
+      const list = execute === 'query-block' && existsSync('drives') ? JSON.parse(readFileSync('drives', 'utf8')) : [];
+      const said = execute === 'query-status' ? { status: paused ? 'io-error' : 'running', running: !paused } : list;
       socket.write(JSON.stringify({ return: said, id }) + '\\n');
     });
   }).listen('vm.sock', () => console.log('ready'));

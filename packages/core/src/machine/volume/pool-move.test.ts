@@ -112,6 +112,14 @@ t.test('the notes tell what happens to snapshots and replicas', async (t) => {
   t.same(codes(cluster), ['SnapshotsKeepPool', 'ReplicasEnd', 'PoolMissing']);
 });
 
+t.test('a running guest that moves onto LVM or ZFS should restart', async (t) => {
+  const cluster = new TwoPools();
+  cluster.second(1, { can: { backend: 'zfs', snapshots: 'instant', changes: true } });
+  t.same(codes(cluster), ['PoolNeedsRestart']);
+  cluster.stop();
+  t.same(codes(cluster), []);
+});
+
 t.test('files, updates, backups and rollbacks take a moved volume as it is', async (t) => {
   const cluster = new TwoPools();
   const old = cluster.db.spec;

@@ -159,6 +159,12 @@ export function copiesSnapshots(host: Pools, pool: string): boolean {
   return poolAbilities(host, pool)?.snapshots === 'copy';
 }
 
+/** Whether the volumes of a pool are thin devices of LVM or ZFS. A directory on ZFS knows no changes. */
+export function isThinPool(host: Pools, pool: string): boolean {
+  const can = poolAbilities(host, pool);
+  return can?.changes === true && ['lvm-thin', 'zfs'].includes(can.backend);
+}
+
 /** Whether a reboot of its host empties a pool. */
 export function isPoolInMemory(host: Pools, pool: string): boolean {
   return ['tmpfs', 'ramfs'].includes(poolAbilities(host, pool)?.backend ?? '');

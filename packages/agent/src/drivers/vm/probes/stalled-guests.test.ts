@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
@@ -25,6 +25,14 @@ t.test('a guest that was paused for lack of disk space continues when there is r
   await guests.ask(pid);
   t.same(changes, [true], 'still paused, and told once');
   await writeFile(join(cwd, 'room'), '');
+  const copy = join(cwd, '.v1-0.copy');
+  const inserted = { file: join(copy, 'volume.img'), ro: false, 'node-name': 'n', image: { 'virtual-size': 0 } };
+  await mkdir(copy);
+  await writeFile(inserted.file, '');
+  await writeFile(join(cwd, 'drives'), JSON.stringify([{ device: 'vda', inserted }]));
+  await guests.ask(pid);
+  t.same(changes, [true], 'it must not write to the copy of a move before that has become the volume');
+  await rename(copy, join(cwd, 'v1-0'));
   await guests.ask(pid);
   t.same(changes, [true, false]);
   await guests.ask(process.pid);

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { standstillOf } from '@n3x/core/model/vm/run-state';
 import { bootMs } from '../../../base/boot-clock.ts';
 import { exists } from '../../../base/files.ts';
+import { isOnCopy } from '../../guests/guest-disks.ts';
 import { noteFile } from '../../guests/running-guests.ts';
 import { LineSocket } from '../../qmp/line-socket.ts';
 import { controlSocket, pathOf } from '../../qmp/process-arguments.ts';
@@ -30,7 +31,7 @@ async function examine(pid: number, signal: AbortSignal, onContinued?: () => voi
   if (socket === undefined) return {};
   using qmp = await Qmp.greet(await LineSocket.open(socket, signal), ANSWER_MS, TURN_MS);
   let runState = await qmp.runState();
-  if (runState === 'io-error') {
+  if (runState === 'io-error' && !(await isOnCopy(qmp))) {
     await qmp.execute('cont');
     await sleep(RETRY_MS);
     runState = await qmp.runState();
