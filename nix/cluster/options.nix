@@ -66,7 +66,7 @@
     };
     extra = {
       type = "fields";
-      description = "fields as in a YAML file, for what no option says. Sets are merged, other values replace, and null removes";
+      description = "fields as in a YAML file, for settings that have no option. Sets are merged, other values replace, and null removes";
     };
   };
   projects = {
@@ -74,7 +74,7 @@
     memory = { type = "quota"; description = "quota for the memory of its VMs"; };
     disk = { type = "quota"; description = "quota for the disk of its VMs"; };
     vms = { type = "quota"; description = "quota for the number of its VMs"; };
-    snapshots = { type = "quota"; description = "most space that its snapshots may take"; };
+    snapshots = { type = "quota"; description = "maximum space for its snapshots"; };
     strategy = {
       type = {
         choices = [ "most-available" "least-available" "round-robin" "manual" ];
@@ -95,7 +95,7 @@
     };
     extra = {
       type = "fields";
-      description = "fields as in a YAML file, for what no option says. Sets are merged, other values replace, and null removes";
+      description = "fields as in a YAML file, for settings that have no option. Sets are merged, other values replace, and null removes";
     };
   };
   backupTargets = {
@@ -110,10 +110,7 @@
       required = true;
     };
     credentialsFile = { type = "hostFile"; description = "lines of NAME=VALUE for S3 or REST"; };
-    caFile = {
-      type = "hostFile";
-      description = "the authority of the server's certificate";
-    };
+    caFile = { type = "hostFile"; description = "the CA certificate of the server"; };
     sshKeyFile = {
       type = "hostFile";
       description = "the ssh key for SFTP (default: root's)";
@@ -124,7 +121,7 @@
     };
     extra = {
       type = "fields";
-      description = "fields as in a YAML file, for what no option says. Sets are merged, other values replace, and null removes";
+      description = "fields as in a YAML file, for settings that have no option. Sets are merged, other values replace, and null removes";
     };
   };
   backupSchedules = {
@@ -162,7 +159,7 @@
     };
     extra = {
       type = "fields";
-      description = "fields as in a YAML file, for what no option says. Sets are merged, other values replace, and null removes";
+      description = "fields as in a YAML file, for settings that have no option. Sets are merged, other values replace, and null removes";
     };
   };
   images = {
@@ -181,7 +178,7 @@
     };
     extra = {
       type = "fields";
-      description = "fields as in a YAML file, for what no option says. Sets are merged, other values replace, and null removes";
+      description = "fields as in a YAML file, for settings that have no option. Sets are merged, other values replace, and null removes";
     };
   };
   devices = {
@@ -215,7 +212,7 @@
     };
     extra = {
       type = "fields";
-      description = "fields as in a YAML file, for what no option says. Sets are merged, other values replace, and null removes";
+      description = "fields as in a YAML file, for settings that have no option. Sets are merged, other values replace, and null removes";
     };
   };
   vms = {
@@ -266,7 +263,7 @@
           };
           image = {
             type = "string";
-            description = "of an image-based VM: the image that it begins as";
+            description = "of an image-based VM: the image to create it from";
           };
           bus = {
             type = { choices = [ "virtio" "scsi" "sata" "ide" ]; };
@@ -382,7 +379,7 @@
     };
     image = {
       type = "string";
-      description = "what its disk begins as: an image, or an entry of the catalogue like debian/13";
+      description = "source of its disk: an image, or an entry of the catalogue like debian/13";
     };
     iso = {
       type = "strings";
@@ -439,11 +436,11 @@
     };
     diskRate = {
       type = "size";
-      description = "most data that all its volumes read and write in a second, for example 100M";
+      description = "maximum throughput per second of all its volumes together, for example 100M";
     };
     diskIops = {
       type = { range = [ 1 10000000 ]; };
-      description = "most reads and writes of all its volumes in a second";
+      description = "maximum IOPS of all its volumes together";
     };
     net = {
       type = {
@@ -674,7 +671,7 @@
     };
     sharedStorage = {
       type = "strings";
-      description = "all hosts have the same data in this path, so its images and shares there let it move";
+      description = "all hosts have the same data in this path, so images and shares there do not prevent a move";
     };
     failover = {
       type = { choices = [ "restart" "off" "stay" ]; };
@@ -694,7 +691,7 @@
     };
     afterTimeout = {
       type = "duration";
-      description = "start without them after this time (default: 5m)";
+      description = "start anyway after waiting this long for --start-after (default: 5m)";
     };
     ready = {
       type = "string";
@@ -773,14 +770,14 @@
         };
         backup = {
           type = "bool";
-          description = "whether the backups of its VM have it (default: true)";
+          description = "whether the backups of its VM include it (default: true)";
         };
       };
       description = "settings of `n3xctl volume set` for each volume. The volume of `disk` is root";
     };
     extra = {
       type = "fields";
-      description = "fields as in a YAML file, for what no option says. Sets are merged, other values replace, and null removes";
+      description = "fields as in a YAML file, for settings that have no option. Sets are merged, other values replace, and null removes";
     };
   };
   sets = {
@@ -831,7 +828,7 @@
           };
           image = {
             type = "string";
-            description = "of an image-based VM: the image that it begins as";
+            description = "of an image-based VM: the image to create it from";
           };
           bus = {
             type = { choices = [ "virtio" "scsi" "sata" "ide" ]; };
@@ -947,7 +944,7 @@
     };
     image = {
       type = "string";
-      description = "what its disk begins as: an image, or an entry of the catalogue like debian/13";
+      description = "source of its disk: an image, or an entry of the catalogue like debian/13";
     };
     iso = {
       type = "strings";
@@ -1004,11 +1001,11 @@
     };
     diskRate = {
       type = "size";
-      description = "most data that all its volumes read and write in a second, for example 100M";
+      description = "maximum throughput per second of all its volumes together, for example 100M";
     };
     diskIops = {
       type = { range = [ 1 10000000 ]; };
-      description = "most reads and writes of all its volumes in a second";
+      description = "maximum IOPS of all its volumes together";
     };
     net = {
       type = {
@@ -1239,7 +1236,7 @@
     };
     sharedStorage = {
       type = "strings";
-      description = "all hosts have the same data in this path, so its images and shares there let it move";
+      description = "all hosts have the same data in this path, so images and shares there do not prevent a move";
     };
     failover = {
       type = { choices = [ "restart" "off" "stay" ]; };
@@ -1259,7 +1256,7 @@
     };
     afterTimeout = {
       type = "duration";
-      description = "start without them after this time (default: 5m)";
+      description = "start anyway after waiting this long for --start-after (default: 5m)";
     };
     ready = {
       type = "string";
@@ -1328,7 +1325,7 @@
     };
     extra = {
       type = "fields";
-      description = "fields as in a YAML file, for what no option says. Sets are merged, other values replace, and null removes";
+      description = "fields as in a YAML file, for settings that have no option. Sets are merged, other values replace, and null removes";
     };
   };
 }

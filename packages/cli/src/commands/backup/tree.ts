@@ -41,7 +41,7 @@ function created(command: Command): Command {
 function withLogin(command: Command): Command {
   return command
     .option('--credentials-file <path>', 'lines of NAME=VALUE for S3 or REST')
-    .option('--ca-file <path>', "the authority of the server's certificate")
+    .option('--ca-file <path>', 'the CA certificate of the server')
     .option('--ssh-key-file <path>', "the ssh key for SFTP (default: root's)")
     .option('--known-hosts-file <path>', "the ssh keys of SFTP servers (default: root's)");
 }

@@ -28,7 +28,7 @@ export function localZone(): string {
 function readTimes(text: string): string[] {
   const times = text.split(',').map(plainTime);
   const wrong = times.find((time) => !/^(?:[01]\d|2[0-3])(?::[0-5]\d){1,2}$/.test(time));
-  if (wrong !== undefined) throw new UsageError(`--at: "${wrong}" is no time of the day: write one like 02:30`);
+  if (wrong !== undefined) throw new UsageError(`--at: "${wrong}" is not a time of day: write one like 02:30`);
   return [...new Set(times)].sort();
 }
 

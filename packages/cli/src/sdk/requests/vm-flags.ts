@@ -128,7 +128,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .ofGuest(),
   ],
   'An image-based VM (it boots from a disk image, an ISO or the network):': [
-    flag('--image <image>', 'what its disk begins as: an image, an entry of the catalogue like debian/13, or a file'),
+    flag('--image <image>', 'source of its disk: an image, an entry of the catalogue like debian/13, or a file'),
     flag('--iso <image>', 'CD-ROM: an image or a file; an update changes it while the VM runs')
       .sets('boot', 'cdroms', all(parseDrives))
       .removedBy('none'),
@@ -181,10 +181,10 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     flag('--disk-cache <mode>', "writeback uses the host's page cache (default: none, which is direct I/O)")
       .sets('source', 'diskCache', oneOf(DISK_CACHES))
       .removedBy('default'),
-    flag('--disk-rate <size>', 'most data that all its volumes read and write in a second, for example 100M')
+    flag('--disk-rate <size>', 'maximum throughput per second of all its volumes together, for example 100M')
       .sets('source', 'diskMibPerSecond', one(parseDiskRate))
       .removedBy('none', 'default', '0'),
-    flag('--disk-iops <n>', 'most reads and writes of all its volumes in a second')
+    flag('--disk-iops <n>', 'maximum IOPS of all its volumes together')
       .sets('source', 'diskIops', whole(1, 10_000_000))
       .removedBy('none', 'default', '0'),
   ].map((row) => row.ofGuest()),
@@ -265,7 +265,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .removedBy('false'),
     flag(
       '--shared-storage <path>',
-      'all hosts have the same data in this path, so its images and shares there let it move',
+      'all hosts have the same data in this path, so images and shares there do not prevent a move',
     )
       .sets(
         'spec',
@@ -297,7 +297,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
         all((_, names) => [...new Set(names)].sort()),
       )
       .removedBy('none'),
-    flag('--after-timeout <duration>', 'start without them after this time (default: 5m)')
+    flag('--after-timeout <duration>', 'start anyway after waiting this long for --start-after (default: 5m)')
       .sets('spec', 'afterTimeoutSeconds', SECONDS)
       .removedBy('default'),
   ],

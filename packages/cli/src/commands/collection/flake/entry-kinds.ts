@@ -39,7 +39,7 @@ const VOLUME: EntryKind = {
     field('pool', 'string', 'pool on its host (default: default)'),
     field('keep', 'bool', 'keep it when the VM is deleted'),
     field('from', 'string', 'uid of a detached volume, which a new VM takes'),
-    field('image', 'string', 'of an image-based VM: the image that it begins as'),
+    field('image', 'string', 'of an image-based VM: the image to create it from'),
     field('bus', { choices: DISK_BUSES }, 'of an image-based VM (default: that of its other disks)'),
   ],
   named: 'name',

@@ -99,7 +99,7 @@ const OF_VM: Changes = {
   share: { name: 'shares', ...entries('share', 'folders from "n3xctl device list"') },
   nixpkgs: { help: `nixpkgs to build the guest from: a flake reference, ${FROM_FLAKE}` },
   microvm: { help: `microvm.nix to build the guest with: a flake reference, ${FROM_FLAKE}` },
-  image: { help: 'what its disk begins as: an image, or an entry of the catalogue like debian/13' },
+  image: { help: 'source of its disk: an image, or an entry of the catalogue like debian/13' },
   iso: { help: 'images in its CD-ROM drives; a change reaches the VM while it runs' },
   userData: { type: 'content' },
   cloudInit: { type: 'bool' },
@@ -120,19 +120,19 @@ const PROTECTION: readonly FlakeOption[] = [
   { name: 'replicas', type: { range: [1, REPLICAS_MAX] }, help: 'number of hosts with a replica' },
   { name: 'snapshots', type: 'duration', help: 'time between two scheduled snapshots' },
   { name: 'keep', type: 'retention', help: 'which scheduled snapshots to keep' },
-  { name: 'backup', type: 'bool', help: 'whether the backups of its VM have it (default: true)' },
+  { name: 'backup', type: 'bool', help: 'whether the backups of its VM include it (default: true)' },
 ];
 
 const EXTRA: FlakeOption = {
   name: 'extra',
   type: 'fields',
-  help: 'fields as in a YAML file, for what no option says. Sets are merged, other values replace, and null removes',
+  help: 'fields as in a YAML file, for settings that have no option. Sets are merged, other values replace, and null removes',
 };
 
 function quotaOption(name: string): FlakeOption {
   const help =
     name === 'snapshots'
-      ? 'most space that its snapshots may take'
+      ? 'maximum space for its snapshots'
       : `quota for the ${name === 'vms' ? 'number' : name} of its VMs`;
   return { name, type: 'quota', help };
 }
