@@ -14,7 +14,7 @@ export const SIMULATED_FACTS: HostFacts = {
   kernel: '6.12.0',
   n3xVersion: '0.1.0',
   commandFormats: [...COMMAND_FORMATS],
-  fence: { works: true, message: 'the simulated watchdog' },
+  fence: { works: true, message: 'the simulated switch' },
 };
 
 /** The first command format that knows what pools can do. */
