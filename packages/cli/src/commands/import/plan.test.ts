@@ -62,7 +62,7 @@ t.test('plans', async (t) => {
     interfaces: [{ network: 'lan', mac: MAC }],
   });
   t.same(proxmox.dropped, [
-    'pending changes',
+    'pending changes (cores)',
     'snapshot before',
     'cipassword',
     'CD-ROM ide2 (local:iso/setup.iso)',
@@ -84,6 +84,13 @@ t.test('plans', async (t) => {
     t.strictSame([long.annotations['notes-2'], long.isProtected, long.dropped], ['😀', false, []]);
     const domain = LIBVIRT.replace('</name>', '</name><title>Mail</title><description>a &amp; b</description>');
     t.strictSame((await plan(domain)).annotations, { notes: 'Mail\n\na & b' });
+  });
+
+  await t.test('pending changes are named, and change nothing', async (t) => {
+    const text = 'scsi0: x:1\n[PENDING]\ndelete: !scsi0,net0\nscsi1: x:2\ncipassword: hunter2\n[old]\ncores: 2';
+    const { dropped } = await plan(text, 'scsi0=a.raw');
+    t.strictSame(dropped, ['pending changes (removal of scsi0, removal of net0, scsi1, cipassword)', 'snapshot old']);
+    t.strictSame((await plan('scsi0: x:1\n[PENDING]\n', 'scsi0=a.raw')).dropped, []);
   });
 
   await t.test('the advice on a fixed address fits the network', async (t) => {

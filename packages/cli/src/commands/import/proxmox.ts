@@ -28,11 +28,20 @@ const KNOWN =
 /** Settings that ask for what n3x does anyway. */
 const SAME = ['numa 0', 'balloon 0', 'kvm 1', 'acpi 1', 'onboot 0', 'serial0 socket', 'vga std'];
 
+/** The changes in a line of the section PENDING. Values are left out, because one may be a password. */
+function pendingIn(line: string): string[] {
+  const [, key, value = ''] = /^([a-z][\w.-]*):\s*(.*)$/.exec(line) ?? [];
+  if (key !== 'delete') return key === undefined ? [] : [key];
+  return (value.match(/[\w-]+/g) ?? []).map((one) => `removal of ${one}`);
+}
+
 /** The current settings. The sections after them are snapshots, and changes that the guest has not seen yet. */
 function settingsOf(text: string, dropped: string[]): { settings: Settings; description: string } {
   const settings = new Map<string, string>();
   const lines: string[] = [];
+  const pending = new Set<string>();
   let isCurrent = true;
+  let isPending = false;
   for (const [at, line] of text
     .split('\n')
     .map((one) => one.trim())
@@ -40,9 +49,10 @@ function settingsOf(text: string, dropped: string[]): { settings: Settings; desc
     const [, section] = /^\[(.*)\]$/.exec(line) ?? [];
     if (section !== undefined) {
       isCurrent = false;
-      if (!section.startsWith('special:'))
-        dropped.push(/^pending$/i.test(section) ? 'pending changes' : `snapshot ${section}`);
+      isPending = /^pending$/i.test(section);
+      if (!isPending && !section.startsWith('special:')) dropped.push(`snapshot ${section}`);
     }
+    if (isPending) for (const change of pendingIn(line)) pending.add(change);
     if (!isCurrent || line === '' || /^#(?:qm|vz)dump#/.test(line)) continue;
     const [, key, value = ''] = line.startsWith('#')
       ? ['', 'description', line.slice(1)]
@@ -53,6 +63,7 @@ function settingsOf(text: string, dropped: string[]): { settings: Settings; desc
     if (key === 'description') lines.push(value);
     else settings.set(key, value);
   }
+  if (pending.size > 0) dropped.unshift(`pending changes (${[...pending].join(', ')})`);
   return { settings, description: decoded(lines.join('\n')) };
 }
 
