@@ -1,3 +1,5 @@
+import { guarded } from '@n3x/agent/access/test-access';
+import { settle, withData } from '@n3x/agent/access/test-data';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import t from 'tap';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
@@ -28,11 +30,28 @@ t.test('volume prune deletes only replaced volumes, and goes on after a refusal'
     deleted.push(ref);
     return { changed: true, index: 13 };
   });
-  t.equal((await ctl('db', '--dry-run')).stdout, 'v4-0 on n1, 3M of data: the former data of db\n');
+  t.equal(
+    (await ctl('db', '--dry-run')).stdout,
+    'v4-0 on n1, 3M of data: the former data of db, which got an empty one instead\n',
+  );
   t.match(await ctl('bd'), { code: 3, stderr: /VM bd does not exist/ });
   t.match((await ctl()).stderr, /nothing was changed: v3-0 .*add --yes/s);
   t.same(deleted, []);
   const { code, stdout, stderr } = await ctl('--yes');
   t.same([code > 0, stdout, deleted], [true, 'volume v4-0: delete requested\n', ['v4-0']]);
   t.match(stderr, /^[^\n]*volume v3-0: not deleted: VM safe is protected\n$/);
+});
+
+t.test('a replaced volume stays until its successor has its data', async (t) => {
+  const lab = await guarded(t);
+  const data = withData(lab);
+  const ctl = (line: string) => runCli([...line.split(' '), '--socket', lab.one.socket]);
+  const uid = data.vm('db');
+  data.snapshot('db', 'before');
+  data.stop('db');
+  t.equal((await ctl('snapshot restore db before --yes --no-wait')).code, 0);
+  t.match(await ctl('volume prune --yes'), { code: 0, stderr: /stays until db\/data is restored/ });
+  t.equal(data.state.table('volume').get(uid)?.deleting, undefined);
+  settle(lab.cluster);
+  t.equal((await ctl('volume prune --yes')).stdout, `volume ${uid}: delete requested\n`);
 });

@@ -20,7 +20,10 @@ interface Flags extends ConsentFlags {
 
 function line(volume: VolumeView): string {
   const { uid, name, formerVm, host, replaced, snapshots } = volume;
-  const what = replaced === undefined ? `the former ${name} of ${formerVm}` : replacedText(replaced, Date.now());
+  const what =
+    replaced === undefined
+      ? `the former ${name} of ${formerVm}, which got an empty one instead`
+      : replacedText(replaced, Date.now());
   const also = snapshots === undefined ? '' : `, with its snapshots (${snapshots})`;
   return `${uid} on ${host ?? 'no host'}, ${usedText(volume)} of data: ${what}${also}\n`;
 }
@@ -34,7 +37,7 @@ async function findReplaced(context: Context, vm: string | undefined, { host }: 
     await context.call('getVm', { params: { name: vm }, query });
   if (host !== undefined && !items.some((one) => one.host === host))
     await context.call('getHost', { params: { name: host }, query });
-  return items.filter(
+  const replaced = items.filter(
     (one) =>
       (one.replaced ?? one.recreatedAs) !== undefined &&
       one.state !== 'deleting' &&
@@ -42,6 +45,14 @@ async function findReplaced(context: Context, vm: string | undefined, { host }: 
       (host ?? one.host) === one.host &&
       (project ?? projectOfVolume(one)) === projectOfVolume(one),
   );
+  // If the restore fails, the replaced volume may be all that the VM has.
+  const isNeeded = ({ formerVm, name }: VolumeView): boolean =>
+    items.some((one) => one.restoring !== undefined && one.vm === formerVm && one.name === name);
+  for (const { uid, name, formerVm } of replaced.filter(isNeeded))
+    context.note(
+      `volume ${uid} stays until ${formerVm}/${name} is restored. \`n3xctl volume delete ${uid}\` deletes it sooner`,
+    );
+  return replaced.filter((one) => !isNeeded(one));
 }
 
 /** A volume that cannot be deleted, such as one of a protected VM, does not keep the others. */
@@ -52,7 +63,7 @@ export async function prune(context: Context, [vm]: readonly string[], flags: Fl
   if (flags.dryRun || volumes.length === 0) {
     const names = volumes.map(({ uid }) => uid);
     const value = flags.dryRun ? { wouldDelete: names } : { deleted: names };
-    return await context.show(value, { names, text: () => list || 'no replaced volumes\n' });
+    return await context.show(value, { names, text: () => list || 'no replaced volumes to delete\n' });
   }
   await agree(context, `${list}These volumes are the only copies of that data.`, 'prune', flags.yes === true);
   const deleted: string[] = [];

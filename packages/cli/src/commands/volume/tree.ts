@@ -102,7 +102,7 @@ export function addVolumes(program: Command, terminal: Terminal): void {
     destructive: true,
     work: { until: 'their hosts have deleted the data' },
     examples: ['n3xctl volume prune --dry-run', 'n3xctl volume prune db'],
-    notes: 'Volumes that you have detached or kept stay.',
+    notes: 'It also deletes those from before a `vm recreate-volumes`. Volumes that you have detached or kept stay.',
     load: async () => (await import('./prune.ts')).prune,
   })
     .argument('[vm]', 'only the volumes of this VM')
