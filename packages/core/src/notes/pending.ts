@@ -16,7 +16,9 @@ export function afterPending(state: ClusterState, vm: Vm): Vm {
 
 /** Why the changes that wait for a start could not take effect now. A migration only delays them. */
 export function pendingProblem(state: ClusterState, vm: Vm): string | undefined {
-  const draft = awaitingStart(vm).length > 0 && vm.moving === undefined ? draftPending(state, vm) : undefined;
+  // A stopped VM fits any host that is large enough. Its start needs more.
+  const started: Vm = vm.room === 'released' ? { ...vm, power: 'running' } : vm;
+  const draft = awaitingStart(vm).length > 0 && vm.moving === undefined ? draftPending(state, started) : undefined;
   return draft !== undefined && 'error' in draft ? draft.error.message : undefined;
 }
 
@@ -40,7 +42,7 @@ export function pendingNotes(state: ClusterState, before: Vm, after: Vm): Note[]
   const notes = [...endedNotes(before, after)];
   const fields = awaitingStart(after);
   if (fields.length > 0) {
-    const verb = after.power === 'running' ? 'restart' : 'start';
+    const verb = after.power === 'running' || after.stoppedForRestore !== undefined ? 'restart' : 'start';
     const ways = `\`n3xctl vm ${verb} ${name}\` applies it, and \`n3xctl vm revert ${name}\` drops it`;
     notes.push({
       code: 'ChangesPending',

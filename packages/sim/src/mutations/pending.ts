@@ -19,8 +19,8 @@ export const PENDING_MUTATIONS: readonly Mutation[] = [
     replace: '',
   }),
   bug('restart-leaves-pending', 'a restart comes without the pending changes', PENDING, {
-    find: 'return takePending(tx, name, applyVmRestart(tx, command));',
-    replace: 'return applyVmRestart(tx, command);',
+    find: 'startSmaller(tx, name, verdict)) || takePending(tx, name, verdict);',
+    replace: 'startSmaller(tx, name, verdict)) || verdict;',
   }),
   bug('failover-drops-pending', 'a VM loses its pending changes with its host', PENDING, {
     find: '{ ...unsettleVolumes(rest), assignment: null, ...taken },',

@@ -9,7 +9,7 @@ async function setUp(t: Test) {
   const data = withData(lab);
   data.vm('db');
   const ctl = (line: string) => runCli([...line.split(' '), '--socket', lab.one.socket]);
-  return { ctl, db: () => data.state.vm('db') };
+  return { lab, data, ctl, db: () => data.state.vm('db') };
 }
 
 t.test('changes wait, are listed, and can be dropped one by one', async (t) => {
@@ -53,4 +53,28 @@ t.test('a set and a rebuild cannot wait', async (t) => {
   t.match(await ctl('vm update farm --memory 2G --at-next-start'), { code: 2, stderr: /is for single VMs/ });
   t.match(await ctl('vm revert farm'), { code: 2, stderr: /only single VMs have pending changes/ });
   t.match(await ctl('vm update db --rebuild --at-next-start'), { code: 2, stderr: /--rebuild/ });
+});
+
+t.test('a stopped VM says what keeps its change from the start, and names a verb that works', async (t) => {
+  const { lab, data, ctl } = await setUp(t);
+  lab.must({ type: 'clusterSet', settings: { reserveStopped: false } });
+  await ctl('vm update db --memory 6G --at-next-start');
+  data.vm('big', ['data'], { memoryMib: 4096 });
+  data.stop('db');
+  t.match((await ctl('vm show db')).stdout, /not possible now: .*3.5G of memory free/);
+  data.stop('big');
+  t.match((await ctl('vm show db')).stdout, /apply with `n3xctl vm start db`/);
+  t.match((await ctl('vm start db')).stderr, /db also gets its pending change of memory/);
+});
+
+t.test('a migration and a restore do not advise what would be refused, or would cancel them', async (t) => {
+  const { data, ctl } = await setUp(t);
+  data.vm('web', []);
+  await ctl('vm update web --memory 2G --at-next-start');
+  await ctl('vm migrate web --to n2 --no-wait');
+  for (const verb of ['revert', 'restart'])
+    t.match(await ctl(`vm ${verb} web`), { code: 4, stderr: /^n3xctl: VM web is changing hosts[^`]*$/ }, verb);
+  data.snapshot('db', 'before');
+  await ctl('vm update db --memory 2G --at-next-start');
+  t.match((await ctl('snapshot restore db before --yes --no-wait')).stderr, /`n3xctl vm restart db` applies it/);
 });

@@ -43,8 +43,8 @@ export function pendingChanges({ spec, pending }: Waiting): PendingChange[] {
 }
 
 /** A line for everything that waits. */
-export function pendingLines(vm: Waiting): string[] {
-  const { name, pending } = vm;
+export function pendingLines(vm: Waiting & Pick<VmView, 'power'>): string[] {
+  const { name, pending, power } = vm;
   const changes = pendingChanges(vm);
   const lines = [
     ...changes.map((one) => `${one.name}: ${one.text}${one.waitsFor === 'fence' ? ', once its host confirms it' : ''}`),
@@ -53,7 +53,8 @@ export function pendingLines(vm: Waiting): string[] {
   if (pending?.problem !== undefined) return [...lines, `not possible now: ${pending.problem}`];
   const needsStart = pending?.volumes !== undefined || changes.some(({ waitsFor }) => waitsFor === 'start');
   const drop = changes.length > 0 ? `, or drop with \`n3xctl vm revert ${name}\`` : '';
-  return needsStart ? [...lines, `apply with \`n3xctl vm restart ${name}\`${drop}`] : lines;
+  const verb = power === 'running' ? 'restart' : 'start';
+  return needsStart ? [...lines, `apply with \`n3xctl vm ${verb} ${name}\`${drop}`] : lines;
 }
 
 /** The spec without the pending changes with these names or flags, or without any. Throws `UsageError`. */

@@ -7,14 +7,15 @@ import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
 import { wantedSpec } from '../../model/pending/pending.ts';
 import { type Vm, vmSpecSchema } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
+import { startRefusal } from '../placement/start-room.ts';
 import type { ClusterState } from '../state/state.ts';
 import { Transaction } from '../state/transaction.ts';
 import { no, type Verdict } from '../verdict.ts';
 import type { VmCommand } from '../vm/commands.ts';
 import { causesText } from '../vm/spec-changes.ts';
 import { awaitingStart } from '../vm/split-update.ts';
-import { applyVmUpdate, changeSpec, draftUpdate } from '../vm/update.ts';
-import { applyDeclaredPower, applyVmRestart, applyVmSetPower } from '../vm/vm.ts';
+import { applyVmUpdate, changeSpec, draftUpdate, isBusy } from '../vm/update.ts';
+import { applyDeclaredPower, applyVmRestart, applyVmSetPower, setPower } from '../vm/vm.ts';
 
 /** The VM after its pending changes, or why they cannot take effect now. Nothing holds room for them. */
 export function draftPending(state: ClusterState, vm: Vm): { readonly vm: Vm } | { readonly error: ErrorBody } {
@@ -41,9 +42,24 @@ function takePending(tx: Transaction, name: string, verdict: Verdict): Verdict {
   return verdict;
 }
 
+/** A start that was refused may fit with the pending changes, which can shrink the VM. Undefined if they do not help. */
+function startSmaller(tx: Transaction, name: string, verdict: Verdict): Verdict | undefined {
+  const { state } = tx;
+  const vm = !verdict.ok && verdict.error.code === ERROR_CODES.refused ? state.vm(name) : undefined;
+  if (vm === undefined || vm.overQuota !== undefined || awaitingStart(vm).length === 0) return undefined;
+  const draft = startRefusal(state, vm) && draftPending(state, vm);
+  if (draft === undefined || 'error' in draft) return undefined;
+  const refusal = startRefusal(state, draft.vm);
+  if (refusal !== undefined) return refusal;
+  // The update itself starts a guest that has powered itself off.
+  const taken = changeSpec(tx, vm, { spec: wantedSpec(vm), rebuild: false, when: 'now' });
+  return taken.ok && vm.power === 'stopped' ? setPower(tx, state.vm(name) ?? vm, 'running') : taken;
+}
+
 /** `vmSetPower`. A stop takes the changes, so that the next start looks for the room that it really needs. */
 export function setPowerWithPending(tx: Transaction, command: VmCommand<'vmSetPower'>): Verdict {
-  return takePending(tx, command.name, applyVmSetPower(tx, command));
+  const verdict = applyVmSetPower(tx, command);
+  return startSmaller(tx, command.name, verdict) ?? takePending(tx, command.name, verdict);
 }
 
 /** The same, as a step of a collection. */
@@ -65,7 +81,13 @@ export function restartWithPending(tx: Transaction, command: VmCommand<'vmRestar
   const vm = tx.state.vm(name);
   const needsThem = vm?.power === 'running' && !vm.deleting && force !== true && awaitingStart(vm).length > 0;
   const draft = needsThem ? draftPending(tx.state, vm) : undefined;
-  if (draft === undefined || 'vm' in draft) return takePending(tx, name, applyVmRestart(tx, command));
+  if (draft === undefined || 'vm' in draft) {
+    const verdict = applyVmRestart(tx, command);
+    return (vm?.power === 'running' && startSmaller(tx, name, verdict)) || takePending(tx, name, verdict);
+  }
+  // The VM is busy, so it cannot drop them either.
+  if (draft.error.code === ERROR_CODES.conflict && vm !== undefined && isBusy(vm))
+    return no(draft.error.code, draft.error.message, { name });
   const wayOut = `To restart without them, first run \`n3xctl vm revert ${name}\``;
   return no(draft.error.code, `the pending changes cannot take effect: ${draft.error.message}. ${wayOut}`, { name });
 }

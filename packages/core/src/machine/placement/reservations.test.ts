@@ -1,5 +1,6 @@
 import t from 'tap';
 import { roomBlocker } from '../../host/vm/room-blocker.ts';
+import { isAtRest } from '../../model/placement/reservation.ts';
 import { type Vm, type VmSpecInput, type VmStatus, vmResources } from '../../model/vm/vm.ts';
 import { relocate } from '../../scheduler/relocation.ts';
 import { schedule } from '../../scheduler/schedule.ts';
@@ -249,3 +250,51 @@ t.test('a stopped VM needs only a host that is large enough, and prefers one whe
   lab.run({ type: 'vmCreate', name: 'cold', uid: 'cold', spec: sampleSpec({ memoryMib: 16 * G }), power: 'stopped' });
   t.equal(lab.vm('cold').room, 'released');
 });
+
+t.test('two starts do not both count on the room of a VM that shuts down', async (t) => {
+  const lab = new Lab();
+  for (const [name, sizeG, priority] of [
+    ['a', 5, 0],
+    ['b', 5, 0],
+    ['c', 5, 0],
+    ['first', 5, 10],
+  ] as const) {
+    lab.add(name, sizeG, 1, { ...DISK, placement: { host: 'n1' }, priority });
+    lab.off(name);
+  }
+  lab.add('other', 5);
+  lab.run({ type: 'vmSetPower', name: 'db', power: 'stopped' });
+  t.same([lab.start('c'), lab.start('b')], ['ok', 'ok']);
+  t.match(lab.start('a'), /a cannot start: c already waits for the room that is getting free on n1/);
+  t.equal(lab.start('first'), 'ok', 'a more important VM goes ahead');
+  lab.run({ type: 'vmSetPower', name: 'first', power: 'stopped' });
+  lab.report('db', { phase: 'stopped' });
+  t.same(
+    ['a', 'b', 'c'].map((name) => lab.vm(name).room),
+    ['released', undefined, undefined],
+  );
+});
+
+for (const type of ['start', 'restart'] as const) {
+  t.test(`the ${type} of a guest that has powered itself off needs only its pending size`, async (t) => {
+    const lab = new Lab();
+    const spec = { ...lab.db.spec, memoryMib: 4 * G };
+    lab.run({ type: 'vmUpdate', name: 'db', spec, rebuild: false, when: 'nextStart' });
+    const halt = {
+      phase: 'stopped',
+      reason: 'Exited',
+      message: '',
+      generation: lab.db.generation,
+      restarts: 0,
+    } as const;
+    lab.report('db', { phase: 'stopped', halt });
+    lab.add('big', 10);
+    lab.add('small', 4);
+    const start = () => (type === 'start' ? lab.start('db') : said(lab.apply({ type: 'vmRestart', name: 'db' })));
+    t.match(start(), /needs 4G of memory/);
+    t.same(lab.db.pending?.fields, ['memoryMib']);
+    lab.off('small');
+    t.equal(start(), 'ok');
+    t.same([lab.db.spec.memoryMib, lab.db.pending, isAtRest(lab.db), lab.usedG], [4 * G, undefined, false, 14]);
+  });
+}

@@ -2,7 +2,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
 import { strategyOf } from '../../model/cluster/cluster.ts';
-import { type Host, hostZone } from '../../model/host/host.ts';
+import { type Host, hostCapacity, hostZone } from '../../model/host/host.ts';
 import { isLeaving, moveTargetId } from '../../model/move/move.ts';
 import { isUnsized, keepsRoom, withRoom } from '../../model/placement/reservation.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
@@ -102,12 +102,47 @@ export function roomWaitText(state: ClusterState, vm: Vm, host: Host): string {
   return lack.length === 0 ? `waits until other VMs have made room on ${host.name}` : lackText(state, vm, host, lack);
 }
 
+/** The VM that waits for the room which others are giving back, if that room is not enough for `vm` too. */
+function aheadOf(state: ClusterState, vm: Vm, host: Host): Vm | undefined {
+  const here = [...state.vmsOnHost(host.id)];
+  const waiting = here
+    .filter((one) => one.uid !== vm.uid && state.indexes.awaitingRoom.has(one.name) && one.moving === undefined)
+    .filter((one) => vmPriority(one) >= vmPriority(vm))
+    .sort((a, b) => vmPriority(b) - vmPriority(a) || (a.name < b.name ? -1 : 1));
+  if (waiting.length === 0) return undefined;
+  const releasing = here.filter((one) => isReleasing(state, one));
+  const load = withoutVms(state.indexes, host.id, hostZone(host), releasing).of(host.id);
+  const capacity = hostCapacity(host);
+  let vcpu = capacity.vcpu - load.vcpu;
+  let memoryMib = capacity.memoryMib - load.memoryMib;
+  let ahead: Vm | undefined;
+  for (const one of [...waiting, vm]) {
+    const needs = vmResources(one);
+    // One that will not fit anyway keeps nobody from starting.
+    if (needs.vcpu > vcpu || needs.memoryMib > memoryMib) continue;
+    if (one === vm) return undefined;
+    vcpu -= needs.vcpu;
+    memoryMib -= needs.memoryMib;
+    ahead = one;
+  }
+  return ahead;
+}
+
+/** Two starts must not both count on the room of a VM that is shutting down. */
+function queueRefusal(state: ClusterState, vm: Vm, host: Host): Verdict | undefined {
+  const ahead = aheadOf(state, vm, host);
+  if (ahead === undefined) return undefined;
+  const who = projectOf(ahead.name) === projectOf(vm.name) ? ahead.name : 'another VM';
+  const message = `VM ${vm.name} cannot start: ${who} already waits for the room that is getting free on ${host.name}`;
+  return no(ERROR_CODES.refused, `${message}. Stop it, or try again when it runs`, { name: vm.name, host: host.name });
+}
+
 /** Why a start would find no room; undefined if it does, or will when other VMs have shut down. */
 export function startRefusal(state: ClusterState, vm: Vm): Verdict | undefined {
   const host = state.host(moveTargetId(vm) ?? vm.assignment?.hostId);
   if (vm.room !== 'released' || vm.deleting || host === undefined || isUnsized(vm)) return undefined;
   const lack = lackOn(state, vm, host, (other) => isReleasing(state, other));
-  if (lack.length === 0) return undefined;
+  if (lack.length === 0) return queueRefusal(state, vm, host);
   if (startsElsewhere(state, vm) && [...state.hosts()].some((one) => canMakeRoom(state, vm, one))) return undefined;
   return no(ERROR_CODES.refused, `VM ${vm.name} cannot start: it ${lackText(state, vm, host, lack)}`, {
     name: vm.name,

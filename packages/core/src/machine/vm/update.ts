@@ -126,6 +126,11 @@ function maxLossRefusal(vm: Vm, spec: VmSpec): Verdict | undefined {
   return bound === undefined ? undefined : refused(vm, `--max-loss cannot work, because VM ${vm.name} ${bound}`);
 }
 
+/** Whether a move or a transfer keeps a VM from all updates until it ends. */
+export function isBusy(vm: Vm): boolean {
+  return vm.moving !== undefined || isArriving(vm) || vm.volumeTransfer !== undefined;
+}
+
 /** The result of drafting an update. */
 export type UpdateDraft = { readonly vm: Vm; readonly addresses: AddressDraft } | { readonly refusal: Verdict };
 
@@ -260,6 +265,9 @@ export function changeSpec(tx: Transaction, vm: Vm, asked: Asked): Verdict {
   const event = { reason: 'UpdateRequested', message: isSame && rebuild ? 'to be rebuilt' : what };
   const verdict = pendingRefusal(tx, vm, asked, split) ?? update(tx, next, { spec: now, rebuild }, event);
   if (verdict.ok || asked.when !== undefined || vm.pending === undefined || pending !== undefined) return verdict;
+  // The pending changes are not the cause.
+  if (vm.deleting || isBusy(vm) || changedFields(vm.spec, now).every((field) => !vm.pending?.fields.includes(field)))
+    return verdict;
   const { code, message, details } = verdict.error;
   return no(
     code,
