@@ -301,6 +301,7 @@ export const VOLUME_ROUTES = routeTable('volumes', {
     summary: 'Change the replicas, the scheduled snapshots or the backups of a volume',
     description: 'Only the named settings change. Null restores the default.',
     access: { action: 'write', resource: 'volume', verb: 'set', anywhere: true },
+    dryRun: true,
     params: refParams,
     body: protectionChangesSchema.refine((changes) => Object.keys(changes).length > 0, 'name at least one setting'),
     answer: { type: 'json', schema: volumeChangeResponseSchema },

@@ -1,5 +1,5 @@
 /** What a form is: fields, and the steps that follow from them. Each step is a command of n3xctl with its request. */
-import type { OperationId, RouteResult } from '@n3x/core/api/routes';
+import type { OperationId, ROUTES, RouteResult } from '@n3x/core/api/routes';
 import type { ClusterEvent } from '@n3x/core/model/event';
 import { messagesOf } from '@n3x/core/model/note';
 import { call, type Input, send } from '../api/client.ts';
@@ -99,8 +99,11 @@ function warningsOf(answer: unknown): string[] {
   return messagesOf(Object(answer), 'hint', 'warning');
 }
 
+/** The operations that have a dry run. n3xd refuses it for the others, and the form would show that as a failure. */
+type Triable = { [Id in OperationId]: (typeof ROUTES)[Id] extends { dryRun: true } ? Id : never }[OperationId];
+
 /** A step of one request. Its dry run shows the events that n3xd foresees, unless `describe` has other effects. */
-export function step<Id extends OperationId>(
+export function step<Id extends Triable>(
   line: string,
   id: Id,
   input: () => Input<Id> | Promise<Input<Id>>,

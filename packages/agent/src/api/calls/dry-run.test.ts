@@ -19,6 +19,7 @@ t.test('a dry run changes nothing, and ends as the request does', async (t) => {
     [dev, 'vms/blog.db/snapshots', { name: 'first' }, 200],
     [dev, 'vms/blog.dbb/snapshots', {}, 404],
     [dev, 'vms/blog.old/volumes', { name: 'more', sizeMib: 64 }, 200],
+    [dev, `volumes/${uid}/settings`, { backup: false }, 200],
     [dev, `volumes/${uid}/detach`, undefined, 200],
     [dev, `volumes/${uid}/attach`, { vm: 'blog.old' }, 200],
     [dev, 'volumes/blog.db.data/detach', undefined, 422],

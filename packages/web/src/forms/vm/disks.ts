@@ -224,10 +224,15 @@ export const diskBackups = (disk: VmVolume): Form => ({
     },
   ],
   steps: ({ backup }) => [
-    step(lineOf('volume set', [disk.uid], { backup: backup !== 'off' }), 'setVolume', () => ({
-      params: { ref: disk.uid },
-      body: { backup: backup === 'off' ? false : null },
-    })),
+    step(
+      lineOf('volume set', [disk.uid], { backup: backup !== 'off' }),
+      'setVolume',
+      () => ({
+        params: { ref: disk.uid },
+        body: { backup: backup === 'off' ? false : null },
+      }),
+      () => ({ effects: [`New backups ${backup === 'off' ? 'exclude' : 'include'} ${disk.name}.`] }),
+    ),
   ],
 });
 
