@@ -78,7 +78,8 @@ t.test('a restore in place takes a running, protected VM back, and keeps its new
 });
 
 t.test('a cancelled test has left no VM when the wait ends', async (t) => {
-  const { job } = JSON.parse(await ok(second, 'backup test db --no-wait -o json'));
+  const { job, notes = [] } = JSON.parse(await ok(second, 'backup test db --no-wait -o json'));
+  t.notMatch(notes.join(), /--failover stay/, 'the VM of a test is not the concern of its user');
   await ok(second, `backup cancel ${job.name} --wait`);
   t.equal((await items(second, 'vm list')).length, 1);
 });

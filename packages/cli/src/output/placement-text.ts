@@ -56,6 +56,6 @@ export function placementText(view: PlacementView, paint: Paint, nowMs: number, 
   const priority = view.priority === 0 ? '' : `, priority ${view.priority}`;
   const head = `vm ${view.name}: ${view.summary}\nby ${view.strategy}${priority}${circumstances(view, nowMs)}\n`;
   const table = hosts.length === 0 ? '' : `\n${renderTable(columns(view, paint), hosts, wide)}`;
-  const data = renderFields(dataFields(view, paint, nowMs));
+  const data = renderFields(dataFields(view, paint, nowMs, true));
   return `${head}${table}${unlisted(view)}${data === '' ? '' : `\n${data}`}`;
 }

@@ -113,8 +113,8 @@ function wayBack({ uid, name, vm, host, successor }: ReplacedView): string | und
   return lines.map((line) => `n3xctl ${line}`).join(' && ');
 }
 
-/** The ways to use a replaced volume, or to delete it. */
-export function replacedWays(uid: string, volumes: readonly ReplacedView[]): Field[] {
+/** The ways to use a replaced volume, or to delete it. `prune` has the arguments that select several. */
+export function replacedWays(uid: string, volumes: readonly ReplacedView[], prune = ''): Field[] {
   const disk = volumes.find(({ isShare }) => !isShare);
   const project = disk?.vm.slice(0, disk.vm.indexOf('.') + 1);
   const ofDisk: Field = [
@@ -126,7 +126,9 @@ export function replacedWays(uid: string, volumes: readonly ReplacedView[]): Fie
     ...(disk === undefined ? [] : [ofDisk]),
     ...(volumes.some(({ isShare }) => isShare) ? [ofShare] : []),
     ['  to go back', disk?.uid === uid ? wayBack(disk) : undefined],
-    ['  to delete it', `n3xctl volume delete ${uid}`],
+    volumes.length > 1
+      ? ['  to delete all', `n3xctl volume prune ${prune}`]
+      : ['  to delete it', `n3xctl volume delete ${uid}`],
   ];
 }
 
@@ -139,28 +141,45 @@ export function replacedNotes(replaced: readonly ReplacedView[], nowMs: number):
   return replaced.map((one) => `${keptText(one, nowMs)}: "n3xctl volume show ${one.uid}" says how to use or delete it`);
 }
 
-function replacedFields(replaced: readonly ReplacedView[] | undefined, nowMs: number): Field[] {
+/** More replaced volumes than this share one line, unless the output is wide. */
+const REPLACED_MAX = 2;
+
+function replacedFields(
+  replaced: readonly ReplacedView[] | undefined,
+  prune: string,
+  nowMs: number,
+  wide = true,
+): Field[] {
   const newest = replaced?.at(-1);
   if (replaced === undefined || newest === undefined) return [];
+  if (!wide && replaced.length > REPLACED_MAX) {
+    const ways = `-o wide lists them, and \`n3xctl volume prune ${prune}\` deletes them`;
+    return [['Replaced', `${replaced.length} volumes keep later writes: ${ways}`]];
+  }
   return [
     ...replaced.map((one): Field => [`Replaced ${one.uid}`, keptText(one, nowMs)]),
-    ...replacedWays(replaced.length === 1 ? newest.uid : 'UID', replaced),
+    ...replacedWays(replaced.length === 1 ? newest.uid : 'UID', replaced, prune),
   ];
 }
 
 /** The replicas and the replaced volumes of a VM. */
-export function dataFields(vm: Pick<VmView, 'name' | 'replicas' | 'replaced'>, paint: Paint, nowMs: number): Field[] {
+export function dataFields(
+  vm: Pick<VmView, 'name' | 'replicas' | 'replaced'>,
+  paint: Paint,
+  nowMs: number,
+  wide: boolean,
+): Field[] {
   return [
     ['Countdown', countdownText(vm)],
     ...replicaFields(vm.replicas, paint, nowMs),
-    ...replacedFields(vm.replaced, nowMs),
+    ...replacedFields(vm.replaced, vm.name, nowMs, wide),
   ];
 }
 
 /** The replicas and the replaced volumes that a host holds. */
-export function hostDataFields({ replicas = [], replaced }: HostView, paint: Paint, nowMs: number): Field[] {
+export function hostDataFields({ name, replicas = [], replaced }: HostView, paint: Paint, nowMs: number): Field[] {
   return [
     ...replicas.map((one): Field => [`Replica of ${one.vm}`, heldText(one, paint, nowMs)]),
-    ...replacedFields(replaced, nowMs),
+    ...replacedFields(replaced, `--host ${name}`, nowMs),
   ];
 }

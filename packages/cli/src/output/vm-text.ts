@@ -116,7 +116,8 @@ function troubleText(vm: VmView): string {
   const lacksPart = [RESTART_NEEDED, VOLUME_FAILED, DEVICE_MISSING, KEYS_PENDING, VOLUMES_DIFFER].includes(
     status.reason,
   );
-  return phase === 'running' && !lacksPart ? '' : reasonText(status);
+  if (phase !== 'running' || lacksPart) return reasonText(status);
+  return vm.pending === undefined ? '' : 'has pending changes';
 }
 
 function columns(vms: readonly VmView[], paint: Paint, nowMs: number, reasonWidth: number): Column<VmView>[] {
@@ -316,7 +317,7 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number, wide: boolea
     ['Standby', vm.standby && paint(vm.standby.warning === null ? 'good' : 'bad', printable(standbyText(vm.standby)))],
     ['Max loss', spec.maxLossSeconds === undefined ? undefined : exactSpan(spec.maxLossSeconds)],
     ...copyFields(vm, paint, nowMs),
-    ...dataFields(vm, paint, nowMs),
+    ...dataFields(vm, paint, nowMs, wide),
     ...backupFields(vm, paint, nowMs),
     ['Only on', spec.placement.host],
     ['Requires', labelsText(spec.placement.requireLabels)],

@@ -42,11 +42,13 @@ export function pendingNotes(state: ClusterState, before: Vm, after: Vm): Note[]
   const notes = [...endedNotes(before, after)];
   const fields = awaitingStart(after);
   if (fields.length > 0) {
-    const verb = after.power === 'running' || after.stoppedForRestore !== undefined ? 'restart' : 'start';
+    // The start after a restore is not one that applies them.
+    const isRestoring = after.stoppedForRestore !== undefined;
+    const verb = after.power === 'running' || isRestoring ? 'restart' : 'start';
     const ways = `\`n3xctl vm ${verb} ${name}\` applies it, and \`n3xctl vm revert ${name}\` drops it`;
     notes.push({
       code: 'ChangesPending',
-      message: `the change of ${causesText(fields)} waits for the next start: ${ways}`,
+      message: `the change of ${causesText(fields)} ${isRestoring ? 'stays pending' : 'waits for the next start'}: ${ways}`,
     });
   }
   const problem = pendingProblem(state, after);

@@ -158,7 +158,10 @@ async function create(
       ? []
       : copyNotes(state, manifest.name, name, spec, host.id).map(({ message }) => message)),
     ...(after === 'test' ? [] : protectionNotes(name, manifest)),
-    ...specNotes(state, spec).map(({ message }) => message),
+    // It is n3x that keeps the VM of a test on its host.
+    ...specNotes(state, spec)
+      .filter(({ code }) => after !== 'test' || code !== 'DrainsSkip')
+      .map(({ message }) => message),
   ];
   return await startJob(call, command, notes);
 }

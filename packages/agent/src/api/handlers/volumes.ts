@@ -36,9 +36,11 @@ export function findVolume(state: ClusterState, ref: string, caller: Caller): Ow
   const found = volumesCalled(ref, named);
   const [only] = found;
   if (only === undefined) {
-    const ofVm = named.filter(({ vm }) => vm === ref).map(({ name }) => `${ref}/${name}`);
+    // `ref` may be a VM, or a VM with a mistyped volume.
+    const owner = named.some(({ vm }) => vm === ref) ? ref : ref.replace(/\.[^.]*$/, '');
+    const ofVm = named.filter(({ vm }) => vm === owner).map(({ name }) => `${owner}/${name}`);
     const hint =
-      ofVm.length === 0 ? '`n3xctl volume list` shows those that do' : `the VM ${ref} has ${ofVm.join(', ')}`;
+      ofVm.length === 0 ? '`n3xctl volume list` shows those that do' : `the VM ${owner} has ${ofVm.join(', ')}`;
     const message = `volume ${ref} does not exist: ${hint}`;
     throw new N3xError('N3X_NOT_FOUND', message, { details: { kind: 'volume', name: ref } });
   }

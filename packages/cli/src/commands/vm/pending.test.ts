@@ -24,6 +24,8 @@ t.test('changes wait, are listed, and can be dropped one by one', async (t) => {
   const { stdout } = await ctl('vm show db');
   for (const line of [/Pending:.*networks: adds user/, /ports: adds 443, adds 80/, /memory: \w+ -> 2G/])
     t.match(stdout, line);
+  t.match((await ctl('vm list')).stdout, /^db .*has pending changes$/m);
+  t.match((await ctl('events --kind vm --name db')).stdout, /has pending changes of networks, ports, vcpu, memory/);
   t.match((await ctl('export')).stdout, /memoryMib: 2048/);
   t.match(await ctl('vm revert db memry'), {
     code: 2,
@@ -34,6 +36,23 @@ t.test('changes wait, are listed, and can be dropped one by one', async (t) => {
   t.match((await ctl('vm revert db')).stdout, /^vm db: reverted/);
   t.match((await ctl('vm revert db')).stdout, /^vm db: unchanged/);
   t.same([db()?.pending, db()?.revision, db()?.restarts], [undefined, undefined, 0]);
+});
+
+t.test('a change has the name of its flag', async (t) => {
+  const { ctl } = await setUp(t);
+  const { stderr } = await ctl('vm update db --disk-rate 10M --disk-cache writeback --at-next-start');
+  const { stdout } = await ctl('vm show db');
+  for (const name of ['disk-rate', 'disk-cache']) for (const text of [stderr, stdout]) t.match(text, name);
+});
+
+t.test('the restore of a snapshot names the verb that applies a change afterwards', async (t) => {
+  const { ctl, data } = await setUp(t);
+  data.snapshot('db', 'before');
+  await ctl('vm update db --memory 2G --at-next-start');
+  t.match(
+    (await ctl('snapshot restore db before --no-wait')).stderr,
+    /change of memory .*: `n3xctl vm restart db` applies it/,
+  );
 });
 
 t.test('a plain update says that it restarts, and applies a pending value only if it names that', async (t) => {

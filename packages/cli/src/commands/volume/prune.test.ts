@@ -32,7 +32,7 @@ t.test('volume prune deletes only replaced volumes, and goes on after a refusal'
   });
   t.equal(
     (await ctl('db', '--dry-run')).stdout,
-    'v4-0 on n1, 3M of data: the former data of db, which got an empty one instead\n',
+    'v4-0 on n1, 3M of data: the former data of db, which got an empty one instead\nnothing was changed\n',
   );
   t.match(await ctl('bd'), { code: 3, stderr: /VM bd does not exist/ });
   t.match((await ctl()).stderr, /nothing was changed: v3-0 .*add --yes/s);

@@ -7,6 +7,7 @@ import { reportOf } from '../../output/error-report.ts';
 import { ExitWith } from '../../output/exit-codes.ts';
 import { replacedText } from '../../output/replica-text.ts';
 import { usedText } from '../../output/volume-text.ts';
+import { awaitsRestore, isPrunable } from '../../sdk/requests/prunable.ts';
 import { concernsOneVm } from '../../verbs/several.ts';
 import { projectOfVolume } from '../../verbs/volume-reference.ts';
 import { waitUntilGone } from '../../wait/gone-wait.ts';
@@ -39,15 +40,12 @@ async function findReplaced(context: Context, vm: string | undefined, { host }: 
     await context.call('getHost', { params: { name: host }, query });
   const replaced = items.filter(
     (one) =>
-      (one.replaced ?? one.recreatedAs) !== undefined &&
-      one.state !== 'deleting' &&
+      isPrunable(one) &&
       (vm ?? one.formerVm) === one.formerVm &&
       (host ?? one.host) === one.host &&
       (project ?? projectOfVolume(one)) === projectOfVolume(one),
   );
-  // If the restore fails, the replaced volume may be all that the VM has.
-  const isNeeded = ({ formerVm, name }: VolumeView): boolean =>
-    items.some((one) => one.restoring !== undefined && one.vm === formerVm && one.name === name);
+  const isNeeded = (one: VolumeView) => awaitsRestore(one, items);
   for (const { uid, name, formerVm } of replaced.filter(isNeeded))
     context.note(
       `volume ${uid} stays until ${formerVm}/${name} is restored. \`n3xctl volume delete ${uid}\` deletes it sooner`,
@@ -63,9 +61,12 @@ export async function prune(context: Context, [vm]: readonly string[], flags: Fl
   if (flags.dryRun || volumes.length === 0) {
     const names = volumes.map(({ uid }) => uid);
     const value = flags.dryRun ? { wouldDelete: names } : { deleted: names };
-    return await context.show(value, { names, text: () => list || 'no replaced volumes to delete\n' });
+    return await context.show(value, {
+      names,
+      text: () => (list ? `${list}nothing was changed\n` : 'no replaced volumes to delete\n'),
+    });
   }
-  await agree(context, `${list}These volumes are the only copies of that data.`, 'prune', flags.yes === true);
+  await agree(context, `${list}these volumes are the only copies of that data`, 'prune', flags.yes === true);
   const deleted: string[] = [];
   let exitCode = 0;
   const protectedVms = new Set<string | null>();

@@ -36,6 +36,7 @@ t.test('wrong input gets one line, and changes nothing', async (t) => {
   for (const [line, expected] of [
     ['volume snapshot create data', /data is ambiguous \(v\d+-0 of VM db, v\d+-0 of VM web\)/],
     ['volume snapshot create web-dta', /volume web-dta does not exist/],
+    ['volume snapshot create web/dta', /the VM web has web\/data, web\/logs/],
     ['volume snapshot create web', /the VM web has web\/data, web\/logs/],
     ['volume snapshot web-data', /use one of create, list, show, restore, delete/],
     ['volume restore web-data', /did you mean snapshot restore/],
@@ -172,7 +173,10 @@ t.test('a snapshot is taken, listed, restored and deleted', async (t) => {
     (await answered('vm rollback web --with-data', (index) => restored(index, 2))).stdout,
     /restored from snapshot two/,
   );
-  t.equal((await ctl('vm show web')).stdout.match(/^Replaced v/gm)?.length, 3);
+  t.match((await ctl('vm show web')).stdout, /^Replaced: +3 volumes .*`n3xctl volume prune web`/m);
+  const wide = (await ctl('vm show web -o wide')).stdout;
+  t.equal(wide.match(/^Replaced v/gm)?.length, 3);
+  t.match(wide, /to delete all: +n3xctl volume prune web\n/);
   const stuck = (index: number) =>
     lab.must({ type: 'volumeRestored', hostId: 1, uid: `v${index}-0`, problem: 'no room' });
   t.match(await answered('volume snapshot restore logs two', stuck), {

@@ -3,6 +3,7 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { FENCE_FIELDS, fieldWord, withFieldsOf } from '@n3x/core/model/pending/pending';
 import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { UsageError } from '../errors/usage-error.ts';
+import type { VmFlag } from './flag-kinds.ts';
 import { presentTexts } from './vm-flag-texts.ts';
 import { VM_FLAGS } from './vm-flags.ts';
 
@@ -11,6 +12,8 @@ type Waiting = Pick<VmView, 'name' | 'spec' | 'pending'>;
 export interface PendingChange {
   /** The word that `vm revert` takes. */
   readonly name: string;
+  /** The flag that sets it, if there is just one. */
+  readonly flag?: VmFlag | undefined;
   /** Such as `1G -> 8G`, or `adds 443`. */
   readonly text: string;
   readonly waitsFor: 'start' | 'fence';
@@ -37,6 +40,7 @@ function changeText(before: VmSpec, after: VmSpec, field: string): string {
 export function pendingChanges({ spec, pending }: Waiting): PendingChange[] {
   return (pending?.fields ?? []).map((field) => ({
     name: fieldWord(field),
+    flag: flagsOf(field).length === 1 ? flagsOf(field)[0] : undefined,
     text: changeText(spec, pending?.spec ?? spec, field),
     waitsFor: FENCE_FIELDS.includes(field) ? 'fence' : 'start',
   }));

@@ -165,7 +165,7 @@ t.test('a guest that cannot switch reboots, and its VM says why', async (t) => {
   );
   t.equal(
     causeAfter((host) => host.update({ source: { kind: 'inline', diskIops: 100 } })),
-    'the update changes its diskIops',
+    'the update changes its disk-iops',
   );
   t.equal(causeAfter(after({ ready: false })), 'its guest was not ready');
   t.equal(causeAfter(after({ runState: 'paused' })), 'its guest was paused (paused)');

@@ -45,7 +45,7 @@ import { macChangeRefusal } from './macs.ts';
 import { withNewAllocation } from './reallocation.ts';
 import { lastReady, type NextBuild, withSpec, withSurvivingFields } from './revisions.ts';
 import { rollbackChoices } from './rollback.ts';
-import { changedFields, needsBuild } from './spec-changes.ts';
+import { causesText, changedFields, needsBuild } from './spec-changes.ts';
 import { type Asked, mayRun, PENDING_SINCE, type Split, splitUpdate, withPending } from './split-update.ts';
 import { setPower, specRefusal, unknownVm } from './vm.ts';
 import { agentOf } from './vouching.ts';
@@ -261,7 +261,8 @@ export function changeSpec(tx: Transaction, vm: Vm, asked: Asked): Verdict {
   const isSame = same(vm.spec, now);
   if (!rebuild && !vm.deleting && isSame && same(wantedSpec(vm), wantedSpec(next)))
     return unchanged({ generation: vm.generation });
-  const what = isSame ? 'its pending changes were changed' : 'its spec was changed';
+  const waiting = pending ? `has pending changes of ${causesText(pending.fields)}` : 'its pending changes were dropped';
+  const what = isSame ? waiting : 'its spec was changed';
   const event = { reason: 'UpdateRequested', message: isSame && rebuild ? 'to be rebuilt' : what };
   const verdict = pendingRefusal(tx, vm, asked, split) ?? update(tx, next, { spec: now, rebuild }, event);
   if (verdict.ok || asked.when !== undefined || vm.pending === undefined || pending !== undefined) return verdict;

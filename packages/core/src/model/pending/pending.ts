@@ -11,15 +11,16 @@ export const FENCE_FIELDS: readonly string[] = ['failover', 'maxLossSeconds'];
 
 /** The words for fields whose names users do not know from the flags. */
 const FIELD_WORDS: Readonly<Record<string, string>> = {
+  diskMibPerSecond: 'disk-rate',
   forwards: 'ports',
   interfaces: 'networks',
   memoryMib: 'memory',
 };
 
-/** The name for users of a field such as `source.forwards`. */
+/** The name for users of a field such as `source.forwards`. Most are spelled like their flags. */
 export function fieldWord(path: string): string {
   const field = path.replace(/^source\.(boot\.)?/, '');
-  return FIELD_WORDS[field] ?? field;
+  return FIELD_WORDS[field] ?? field.replace(/Seconds$/, '').replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 }
 
 /** `spec` with the values that `other` has in these fields. */

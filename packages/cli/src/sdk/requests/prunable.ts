@@ -1,0 +1,10 @@
+/** Which volumes `volume prune` deletes. The web UI uses it too. */
+import type { VolumeView } from '@n3x/core/api/volume-routes';
+
+/** Whether another volume has taken its place, and it still takes space. */
+export const isPrunable = ({ replaced, recreatedAs, state }: VolumeView): boolean =>
+  (replaced ?? recreatedAs) !== undefined && state !== 'deleting';
+
+/** Whether its successor is still being restored. If that fails, the replaced volume may be all that the VM has. */
+export const awaitsRestore = ({ formerVm, name }: VolumeView, all: readonly VolumeView[]): boolean =>
+  all.some((one) => one.restoring !== undefined && one.vm === formerVm && one.name === name);
