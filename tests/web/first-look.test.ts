@@ -69,7 +69,7 @@ for (const width of [1280, 400]) {
     t.ok(await isInSight(page, '.tabs [aria-current=page]'), 'its tab is in sight');
     const old = vm()?.volumes?.[0]?.uid;
     await me.press('Restore');
-    await me.submit('roll-back', /shuts down/);
+    t.same((await me.submit('roll-back', /shuts down/)).warnings, [], 'the dry run has said it all');
     settle(lab.cluster);
     const { uid, hostId } = data.placed(name);
     lab.must({ type: 'vmStoppedForRestore', hostId, name, uid });
@@ -94,6 +94,36 @@ for (const width of [1280, 400]) {
     await me.submit('ha-off', /restart → off/);
     await toggle(false).waitFor();
     t.same([vm()?.spec.failover, vm()?.spec.maxLossSeconds], ['off', undefined]);
+
+    await me.follow('Hardware', '.tabs');
+    await me.press('Backups of disk root');
+    await me.choose('In the backups of its VM', 'Excluded');
+    await me.submit('exclude', /take note.*New backups exclude root/);
+    await me.sees('[aria-label=Disks] tr', 'excluded from backups');
+    const disks = await page.locator('[aria-label=Disks]').first().boundingBox();
+    const detach = await page.getByRole('button', { name: 'Detach disk root' }).boundingBox();
+    t.ok(disks && detach && detach.x + detach.width < disks.x + disks.width - 8, 'the buttons stay within their card');
+
+    // At one width from the page of the VM, and at the other from the list.
+    if (width === 400) await me.follow('Volumes');
+    await me.press('Delete replaced volumes');
+    await me.sees(
+      'dialog',
+      new RegExp(`replaced volumes of ${name}.*volume prune${width === 400 ? '' : ` ${name}`}Copy`),
+    );
+    await me.look('prune');
+    await me.press('Delete', 'dialog');
+    await page.getByRole('button', { name: 'Delete replaced volumes' }).waitFor({ state: 'detached' });
+    await show(page, `/vms/${name}`);
+    t.equal(vm()?.volumes?.length, 1, 'its present disk stays');
+
+    await ctl(`vm update ${name} --memory 256M --at-next-start`);
+    await me.sees('[aria-label="Pending changes"] tr', /Memory.*192M → 256M/);
+    await me.press('Restart');
+    await me.sees('dialog', 'Its pending changes take effect');
+    await me.press('Restart', 'dialog');
+    await me.sees('.toast .good', `Restart ${name}: accepted`);
+    t.equal(vm()?.spec.memoryMib, 256);
 
     await me.press('Rename');
     await me.press('Cancel', 'dialog');

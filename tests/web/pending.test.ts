@@ -38,10 +38,10 @@ for (const width of [1280, 400]) {
     await me.fill({ Size: '16M', 'Mount point': '/srv' });
     await me.submit('disk', /gets the empty disk data/);
     const list = '[aria-label="Pending changes"]';
-    for (const text of [/memory.*160M → 192M/, /ports.*adds 443/, /disk data.*new/]) await me.sees(`${list} tr`, text);
+    for (const text of [/Memory.*160M → 192M/, /ports.*adds 443/, /Disk data.*new/]) await me.sees(`${list} tr`, text);
     await me.look('pending');
-    await me.page.locator(`${list} tr`, { hasText: 'vcpu' }).getByRole('button').click();
-    await me.page.locator(`${list} tr`, { hasText: 'vcpu' }).waitFor({ state: 'detached' });
+    await me.press('Drop vCPUs');
+    await me.page.locator(`${list} tr`, { hasText: 'vCPUs' }).waitFor({ state: 'detached' });
     t.equal((await n1.vm(name)).status.pid, pid, 'the guest has run on');
 
     await me.press('Restart and apply');

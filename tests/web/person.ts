@@ -123,8 +123,9 @@ export async function person(
       const failure = await attempt();
       if (failure !== '') throw new Error(`${name}: ${failure}`);
       t.strictSame(ofPage.changes, ofTerminal.changes, 'the page has sent what its commands send');
+      const warnings = await page.locator('.toast .warn > div').allTextContents();
       while (await page.locator('.toast:has(.warn)').count()) await press('Close', '.toast:has(.warn)');
-      return { lines, sent: JSON.stringify(ofPage.changes) };
+      return { lines, warnings, sent: JSON.stringify(ofPage.changes) };
     },
   };
 }

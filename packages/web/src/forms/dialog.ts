@@ -118,9 +118,9 @@ function FormDialog({ form }: { form: Form }): View {
     try {
       checkDiskUnits(fields, values);
       const steps = await form.steps(values, file);
+      const seen: readonly string[] = tried?.key === key ? tried.verdict : [];
       if (form.disrupts && done.size === 0) {
         const verdict = await dryRun(steps, signal);
-        const seen: readonly string[] = tried?.key === key ? tried.verdict : [];
         // The user was faster than the dry run, or the VM has started since.
         if (verdict[0] === 'warn' && seen[0] !== 'warn') {
           setTried({ key, verdict });
@@ -131,7 +131,8 @@ function FormDialog({ form }: { form: Form }): View {
       const warnings = await carryOut(steps, done, { signal, tell });
       signal.throwIfAborted();
       closeDialog();
-      announce(warnings.length > 0 ? 'warn' : 'good', `${form.title}: accepted`, warnings);
+      // A warning stays until it is closed, so it is only for what the dry run has not shown.
+      announce(warnings.every((one) => seen.includes(one)) ? 'good' : 'warn', `${form.title}: accepted`, warnings);
       if (form.next) go(form.next(values));
     } catch (error) {
       if (signal.aborted)

@@ -1,4 +1,5 @@
 /** The volumes: where the data is. */
+import { isPrunable } from '@n3x/cli/sdk/requests/prunable';
 import { mirrorState } from '@n3x/cli/sdk/texts/mirror-text';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
@@ -14,6 +15,7 @@ import { empty, page } from '../parts/page.ts';
 import { actionColumn } from '../parts/table.ts';
 import { bytes } from '../parts/words.ts';
 import { formButton } from './form-button.ts';
+import { Prune } from './prune.ts';
 import { replicaProblems, replicaState, Snapshots } from './snapshots.ts';
 
 const STATES = {
@@ -75,7 +77,11 @@ export function VolumesPage(): View {
   const reading = useRead('listVolumes', { query: LOCAL }, ['volume', 'vm', 'host', 'snapshot', 'mirror']);
   const hasMirrors = reading.data?.items.some(({ mirror }) => mirror !== undefined) === true;
   return page(
-    { title: 'Volumes', command: ctl('volume list') },
+    {
+      title: 'Volumes',
+      command: ctl('volume list'),
+      actions: reading.data?.items.some(isPrunable) && h(Prune, { vm: undefined }),
+    },
     useListing(reading, {
       label: 'Volumes',
       id: (one) => one.uid,

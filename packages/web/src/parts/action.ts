@@ -1,5 +1,5 @@
 /** Buttons that change the cluster. */
-import type { WithNotes } from '@n3x/core/model/note';
+import type { NoteCode, WithNotes } from '@n3x/core/model/note';
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
 import { problemOf } from '../api/request.ts';
@@ -22,6 +22,8 @@ export interface Action {
   readonly label: string;
   /** The text of the button, if it is not the label. */
   readonly caption?: string;
+  /** What it acts on, for a screen reader that finds the same text in many rows. */
+  readonly about?: string;
   /** The permission, such as `vm.stop`. */
   readonly needs: string;
   readonly target?: Target;
@@ -34,6 +36,10 @@ export interface Action {
     readonly verb: string;
     readonly option?: readonly [string, string];
     readonly danger?: boolean;
+    /** The whole command, if its arguments are not the names. */
+    readonly line?: string;
+    /** The note of the answer that would only repeat `effect`. */
+    readonly foretells?: NoteCode | undefined;
   };
   run(name: string, option: boolean): Promise<unknown>;
   /** Called when all requests have succeeded. */
@@ -54,7 +60,8 @@ async function carryOut(action: Action, option: boolean, progress: (left: number
       progress(waiting.length + 1);
       try {
         const answer: WithNotes = Object(await action.run(name, option));
-        notes.push(...(answer.notes ?? []));
+        const told = action.confirm?.foretells;
+        notes.push(...(answer.notes ?? []).filter((_, at) => !told || answer.noteCodes?.[at] !== told));
         accepted += 1;
       } catch (error) {
         const { code, message } = problemOf(error);
@@ -76,7 +83,7 @@ async function carryOut(action: Action, option: boolean, progress: (left: number
 function Confirmation({ label, names, confirm, start }: Action & { start(option: boolean): void }): View {
   const [checked, setChecked] = useState(false);
   if (confirm === undefined) return null;
-  const { effect, verb, option, danger } = confirm;
+  const { effect, verb, option, danger, line } = confirm;
   const agree = () => {
     closeDialog();
     start(checked);
@@ -86,7 +93,9 @@ function Confirmation({ label, names, confirm, start }: Action & { start(option:
     names.length > 1 && h('p', { class: 'dim' }, some(names)),
     option &&
       h('label', null, h('input', { type: 'checkbox', checked, onChange: () => setChecked(!checked) }), option[0]),
-    names.length <= NAMES_MAX && command(ctl(checked ? `${verb} ${option?.[1]}` : verb, ...names)),
+    line
+      ? command(line)
+      : names.length <= NAMES_MAX && command(ctl(checked ? `${verb} ${option?.[1]}` : verb, ...names)),
     box(
       'actions end',
       h('button', { type: 'button', autofocus: true, onClick: closeDialog }, 'Cancel'),
@@ -104,10 +113,17 @@ function ActionButton(action: Action): View {
     if (action.confirm === undefined) start(false);
     else openDialog(`${titleOf(action)}?`, h(Confirmation, { ...action, start }));
   };
+  const { label, caption = label, about, confirm } = action;
   return h(
     'button',
-    { type: 'button', class: action.confirm?.danger ? 'danger' : '', 'aria-disabled': left > 0, onClick },
-    action.caption ?? action.label,
+    {
+      type: 'button',
+      class: confirm?.danger ? 'danger' : '',
+      'aria-label': about && `${caption} ${about}`,
+      'aria-disabled': left > 0,
+      onClick,
+    },
+    caption,
     left > 1 && ` (${figure(left)} left)`,
   );
 }

@@ -81,7 +81,7 @@ function optionsOf(
   const { curves } = props.current;
   return {
     ms: 1,
-    padding: [8, 14, 0, 0],
+    padding: [8, 18, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false }, points: { show: false } },
     axes: [

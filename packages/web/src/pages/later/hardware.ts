@@ -216,14 +216,15 @@ function ports(vm: VmView, { forwards }: InlineSource): View {
   const rows = wantedPorts(vm).map((one, at): Row => {
     const { hostPort, clusterPort, guestPort, protocol } = one;
     const about = `port ${portText(one)}`;
+    const kind = `${protocol.toUpperCase()} port`;
     const outer = clusterPort
-      ? `${clusterPort} of the virtual IP`
-      : `${hostPort === undefined ? '' : `${hostPort} `}of ${vm.hostName ?? 'its host'}`;
+      ? `${kind} ${clusterPort} of the virtual IP`
+      : `${hostPort === undefined ? `A free ${kind}` : `${kind} ${hostPort}`} of ${vm.hostName ?? 'its host'}`;
     const isAutomatic = !clusterPort && forwards[at]?.hostPort === undefined;
     return [
       portText(one),
       detailed(
-        `${protocol.toUpperCase()} port ${outer} leads to port ${guestPort} of the guest`,
+        `${outer} leads to port ${guestPort} of the guest`,
         isAutomatic && 'chosen by n3x',
         !vm.ports.some((old) => portText(old) === portText(one)) && 'from the next start',
       ),

@@ -2,12 +2,15 @@
 import { type PendingChange, pendingChanges, revertedSpec } from '@n3x/cli/sdk/requests/pending';
 import type { VmView } from '@n3x/core/api/schemas';
 import { call } from '../../api/client.ts';
+import { labelOf } from '../../forms/vm/labels.ts';
 import { action } from '../../parts/action.ts';
 import { box, card, dim, notice, type View } from '../../parts/elements.ts';
 import { prose } from '../../parts/page.ts';
 import { actionColumn, table } from '../../parts/table.ts';
 
 type Row = Omit<PendingChange, 'waitsFor'> & { readonly waitsFor: PendingChange['waitsFor'] | 'volume' };
+
+const partOf = ({ name, flag }: Row) => (flag ? labelOf(flag) : name);
 
 /** `vm revert`. It starts from the newest spec, so that the changes of others stay. */
 async function revert(name: string, changes: readonly string[]): Promise<unknown> {
@@ -23,13 +26,21 @@ export function Pending({ vm }: { vm: VmView }): View {
   const target = { name };
   const changes = pendingChanges(vm);
   const volumes = (pending?.volumes ?? []).map(
-    (one): Row => ({ name: `disk ${one}`, text: 'new', waitsFor: 'volume' }),
+    (one): Row => ({ name: `Disk ${one}`, text: 'new', waitsFor: 'volume' }),
   );
   const rows: Row[] = [...changes, ...volumes];
-  const dropButton = (label: string, caption: string, names: readonly string[]) =>
-    action({ label, caption, needs: 'vm.update', target, names: [name], run: () => revert(name, names) });
+  const dropButton = (label: string, caption: string, names: readonly string[], about?: string) =>
+    action({
+      label,
+      caption,
+      ...(about && { about }),
+      needs: 'vm.update',
+      target,
+      names: [name],
+      run: () => revert(name, names),
+    });
   const needsRestart = power === 'running' && rows.some(({ waitsFor }) => waitsFor !== 'fence');
-  return card(
+  const list = card(
     'Pending changes',
     box(
       'actions',
@@ -40,7 +51,11 @@ export function Pending({ vm }: { vm: VmView }): View {
           needs: 'vm.restart',
           target,
           names: [name],
-          confirm: { verb: 'vm restart', effect: 'The guest shuts down now, and boots with all pending changes.' },
+          confirm: {
+            verb: 'vm restart',
+            effect: 'The guest shuts down now, and boots with all pending changes.',
+            foretells: 'PendingTaken',
+          },
           run: () => call('restartVm', { params: { name } }),
         }),
       changes.length > 1 && dropButton('Drop the pending changes of', 'Drop all', []),
@@ -52,7 +67,7 @@ export function Pending({ vm }: { vm: VmView }): View {
       id: (row) => row.name,
       empty: null,
       columns: [
-        { head: 'Part', classes: 'part', cell: (row) => row.name },
+        { head: 'Part', classes: 'part', cell: partOf },
         {
           head: 'Change',
           classes: 'prose',
@@ -62,9 +77,12 @@ export function Pending({ vm }: { vm: VmView }): View {
           ],
         },
         actionColumn<Row>(
-          (row) => row.waitsFor !== 'volume' && dropButton(`Drop the change of ${row.name} of`, 'Drop', [row.name]),
+          (row) =>
+            row.waitsFor !== 'volume' &&
+            dropButton(`Drop the change of ${row.name} of`, 'Drop', [row.name], partOf(row)),
         ),
       ],
     }),
   );
+  return box('hardware', list);
 }

@@ -1,6 +1,7 @@
 /** What a user can do with one VM, or with many. */
 
 import type { VmBrief } from '@n3x/core/api/brief';
+import type { VmView } from '@n3x/core/api/schemas';
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
 import { call } from '../../api/client.ts';
@@ -9,7 +10,8 @@ import { action } from '../../parts/action.ts';
 import { box, type View } from '../../parts/elements.ts';
 import { formButton } from '../form-button.ts';
 
-type Subject = Pick<VmBrief, 'name' | 'project' | 'power' | 'phase' | 'hostName' | 'movingTo'>;
+type Subject = Pick<VmBrief, 'name' | 'project' | 'power' | 'phase' | 'hostName' | 'movingTo'> &
+  Pick<VmView, 'pending'>;
 
 /** The buttons for some VMs. Each acts only on those that it can change. `deleted` is called after a deletion, and `more` stands before Delete. */
 export function vmActions(vms: readonly Subject[], deleted: () => void, more?: View): View {
@@ -23,6 +25,12 @@ export function vmActions(vms: readonly Subject[], deleted: () => void, more?: V
     target,
   });
   const guest = alone ? 'The guest' : 'Each guest';
+  const takesPending = alone && first.pending !== undefined && first.pending.problem === undefined;
+  const ending = (effect: string) =>
+    ({
+      effect: `${guest} ${effect}${takesPending ? ' Its pending changes take effect.' : ''}`,
+      foretells: takesPending ? 'PendingTaken' : undefined,
+    }) as const;
   return [
     action({
       ...those(({ power, phase }) => power === 'stopped' || phase === 'stopped' || phase === 'failed'),
@@ -34,7 +42,7 @@ export function vmActions(vms: readonly Subject[], deleted: () => void, more?: V
       ...those(({ power, hostName }) => power === 'running' && hostName !== null),
       label: 'Restart',
       needs: 'vm.restart',
-      confirm: { verb: 'vm restart', effect: `${guest} shuts down now and boots again.` },
+      confirm: { verb: 'vm restart', ...ending('shuts down now and boots again.') },
       run: (name) => call('restartVm', { params: { name } }),
     }),
     action({
@@ -43,7 +51,7 @@ export function vmActions(vms: readonly Subject[], deleted: () => void, more?: V
       needs: 'vm.stop',
       confirm: {
         verb: 'vm stop',
-        effect: `${guest} shuts down and stays stopped. Its volumes stay.`,
+        ...ending('shuts down and stays stopped. Its volumes stay.'),
         option: ['Hard stop: kill it now, as in a power cut', '--force'],
       },
       run: (name, force) => call('stopVm', { params: { name }, query: force ? { force: 'true' } : {} }),
@@ -62,7 +70,7 @@ export function vmActions(vms: readonly Subject[], deleted: () => void, more?: V
         needs: 'vm.restart',
         confirm: {
           verb: 'vm reset',
-          effect: `${guest} is killed and boots again. It loses unsaved data, as in a power cut.`,
+          ...ending('is killed and boots again. It loses unsaved data, as in a power cut.'),
         },
         run: (name) => call('restartVm', { params: { name }, query: { force: 'true' } }),
       }),

@@ -44,6 +44,7 @@ import { count } from '../../parts/words.ts';
 import { LastEvents } from '../events/table.ts';
 import { formButton, type Opener } from '../form-button.ts';
 import type { SummaryProps } from '../later/vm-summary.ts';
+import { Prune } from '../prune.ts';
 import { replicaState, Snapshots } from '../snapshots.ts';
 import { Usage } from '../usage.ts';
 import { VmActionBar } from './actions.ts';
@@ -135,7 +136,7 @@ function reasons(vm: VmView): View {
         'quiet',
         `A restore or a failover has replaced ${count(replaced.length, 'volume')}`,
         `The later writes are kept in ${replaced.map(({ uid }) => uid).join(', ')}.`,
-        link(`/volumes?q=${name}`, 'Show its volumes'),
+        box('actions', h(Prune, { vm: name }), link(`/volumes?q=${name}`, 'Show its volumes')),
       ),
   ];
 }

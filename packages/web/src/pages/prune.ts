@@ -1,0 +1,34 @@
+/** `volume prune`: the button that deletes replaced volumes. */
+import { isPrunable } from '@n3x/cli/sdk/requests/prunable';
+import { call, LOCAL } from '../api/client.ts';
+import { useRead } from '../live/reading.ts';
+import { action } from '../parts/action.ts';
+import { ctl } from '../parts/command.ts';
+import type { View } from '../parts/elements.ts';
+import { projectTarget } from '../parts/objects.ts';
+import { bytes, some } from '../parts/words.ts';
+
+/** For one VM, or for all. It is absent while there are no such volumes. */
+export function Prune({ vm }: { vm: string | undefined }): View {
+  const { data } = useRead('listVolumes', { query: LOCAL }, ['volume', 'vm']);
+  const volumes = data?.items.filter((one) => isPrunable(one) && (vm ?? one.formerVm) === one.formerVm) ?? [];
+  const owners = [...new Set(volumes.flatMap(({ formerVm }) => formerVm ?? []))];
+  const used = volumes.reduce((sum, { usedBytes }) => sum + (usedBytes ?? 0), 0);
+  const size = volumes.every(({ usedBytes }) => typeof usedBytes === 'number') ? `, with ${bytes(used)} of data` : '';
+  const snapshots = volumes.some((one) => one.snapshots !== undefined) ? ', and their snapshots' : '';
+  return action({
+    label: 'Delete',
+    caption: 'Delete replaced volumes',
+    needs: 'volume.delete',
+    target: projectTarget(owners[0] ?? ''),
+    names: volumes.map(({ uid }) => uid),
+    noun: 'replaced volume',
+    confirm: {
+      verb: 'volume prune',
+      line: ctl('volume prune', ...(vm === undefined ? [] : [vm])),
+      effect: `n3x deletes the replaced volumes of ${some(owners)}${size}${snapshots}. They are the only copies of the later writes. You cannot undo this.`,
+      danger: true,
+    },
+    run: (ref) => call('deleteVolume', { params: { ref } }),
+  });
+}
