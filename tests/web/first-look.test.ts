@@ -98,7 +98,7 @@ for (const width of [1280, 400]) {
     await me.follow('Hardware', '.tabs');
     await me.press('Backups of disk root');
     await me.choose('In the backups of its VM', 'Excluded');
-    await me.submit('exclude', /take note.*New backups exclude root/);
+    await me.submit('exclude', /no backup brings that data back.*New backups exclude root/);
     await me.sees('[aria-label=Disks] tr', 'excluded from backups');
     const disks = await page.locator('[aria-label=Disks]').first().boundingBox();
     const detach = await page.getByRole('button', { name: 'Detach disk root' }).boundingBox();

@@ -1,6 +1,6 @@
 /** Pending changes in a terminal, against the real API and state machine. */
 import { guarded } from '@n3x/agent/access/test-access';
-import { withData } from '@n3x/agent/access/test-data';
+import { settle, withData } from '@n3x/agent/access/test-data';
 import t, { type Test } from 'tap';
 import { runCli } from '../../testing/run-cli.ts';
 
@@ -24,7 +24,6 @@ t.test('changes wait, are listed, and can be dropped one by one', async (t) => {
   const { stdout } = await ctl('vm show db');
   for (const line of [/Pending:.*networks: adds user/, /ports: adds 443, adds 80/, /memory: \w+ -> 2G/])
     t.match(stdout, line);
-  t.match((await ctl('vm list')).stdout, /^db .*has pending changes$/m);
   t.match((await ctl('events --kind vm --name db')).stdout, /has pending changes of networks, ports, vcpu, memory/);
   t.match((await ctl('export')).stdout, /memoryMib: 2048/);
   t.match(await ctl('vm revert db memry'), {
@@ -38,11 +37,13 @@ t.test('changes wait, are listed, and can be dropped one by one', async (t) => {
   t.same([db()?.pending, db()?.revision, db()?.restarts], [undefined, undefined, 0]);
 });
 
-t.test('a change has the name of its flag', async (t) => {
-  const { ctl } = await setUp(t);
+t.test('a change has the name of its flag, and the list shows that it waits', async (t) => {
+  const { ctl, lab } = await setUp(t);
+  settle(lab.cluster);
   const { stderr } = await ctl('vm update db --disk-rate 10M --disk-cache writeback --at-next-start');
   const { stdout } = await ctl('vm show db');
   for (const name of ['disk-rate', 'disk-cache']) for (const text of [stderr, stdout]) t.match(text, name);
+  t.match((await ctl('vm list')).stdout, /^db .*has pending changes$/m);
 });
 
 t.test('the restore of a snapshot names the verb that applies a change afterwards', async (t) => {
