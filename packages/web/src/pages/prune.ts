@@ -1,5 +1,5 @@
 /** `volume prune`: the button that deletes replaced volumes. */
-import { isPrunable } from '@n3x/cli/sdk/requests/prunable';
+import { awaitsRestore, isPrunable } from '@n3x/cli/sdk/requests/prunable';
 import { call, LOCAL } from '../api/client.ts';
 import { useRead } from '../live/reading.ts';
 import { action } from '../parts/action.ts';
@@ -11,7 +11,10 @@ import { bytes, some } from '../parts/words.ts';
 /** For one VM, or for all. It is absent while there are no such volumes. */
 export function Prune({ vm }: { vm: string | undefined }): View {
   const { data } = useRead('listVolumes', { query: LOCAL }, ['volume', 'vm']);
-  const volumes = data?.items.filter((one) => isPrunable(one) && (vm ?? one.formerVm) === one.formerVm) ?? [];
+  const all = data?.items ?? [];
+  const volumes = all.filter(
+    (one) => isPrunable(one) && (vm ?? one.formerVm) === one.formerVm && !awaitsRestore(one, all),
+  );
   const owners = [...new Set(volumes.flatMap(({ formerVm }) => formerVm ?? []))];
   const used = volumes.reduce((sum, { usedBytes }) => sum + (usedBytes ?? 0), 0);
   const size = volumes.every(({ usedBytes }) => typeof usedBytes === 'number') ? `, with ${bytes(used)} of data` : '';
