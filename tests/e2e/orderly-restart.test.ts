@@ -1,4 +1,4 @@
-/** n3xd is stopped as for an upgrade: its fenced VMs run on until it is back, and go elsewhere when it does not come back in time. */
+/** n3xd is stopped as for an upgrade: its fenced VMs run on until it is back, and fail over when it does not come back in time. */
 import t, { type Test } from 'tap';
 import { Cluster, type Host, until } from './cluster.ts';
 import { isFrozen, processOf } from './processes.ts';
@@ -58,7 +58,7 @@ await t.test('a VM runs on while n3xd of its host is away for longer than a leas
   });
   t.match(
     (await n1.ctl(['host', 'show', 'n3'])).stdout,
-    /Restart: +n3xd was stopped .*go elsewhere if it is not back by/,
+    /Restart: +n3xd was stopped .*fail over if it is not back by/,
   );
   t.match((await n1.ctl(['host', 'list'])).stdout, /^n3 +restarting/m);
   await until('it was away for long enough', 60_000, async () => performance.now() - stoppedAt >= DOWN_MS);

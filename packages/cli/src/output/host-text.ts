@@ -103,7 +103,7 @@ function restartText({ restarting }: HostView, nowMs: number): string | undefine
     restarting.bootId === undefined
       ? 'it may have been promised a longer lease before the cluster was recovered; its fenced VMs'
       : `n3xd was stopped ${formatAge(restarting.sinceMs, nowMs)} ago; its fenced VMs may run on, and`;
-  return `${what} go elsewhere if it is not back by ${until}`;
+  return `${what} fail over if it is not back by ${until}`;
 }
 
 /** One pool in a line. */

@@ -63,11 +63,11 @@ t.test('a host that restarts its n3xd says until when its VMs wait for it', asyn
   t.match(await ctl('host', 'list'), /^n1 +restarting/m);
   t.match(
     await ctl('host', 'show', 'n1'),
-    /Restart: +n3xd was stopped 90m ago; its fenced VMs may run on, and go elsewhere if it is not back by \d{4}-/,
+    /Restart: +n3xd was stopped 90m ago; its fenced VMs may run on, and fail over if it is not back by \d{4}-/,
   );
   t.match(
     await ctl('host', 'show', 'n2'),
-    /Restart: +it may have been promised a longer lease before the cluster was recovered; its fenced VMs go elsewhere/,
+    /Restart: +it may have been promised a longer lease before the cluster was recovered; its fenced VMs fail over/,
   );
 });
 
