@@ -56,10 +56,7 @@ await t.test('a VM runs on while n3xd of its host is away for longer than a leas
     hostName: 'n3',
     status: { reason: 'HostRestarting', message: /^host n3 is restarting n3xd/ },
   });
-  t.match(
-    (await n1.ctl(['host', 'show', 'n3'])).stdout,
-    /Restart: +n3xd was stopped .*fail over if it is not back by/,
-  );
+  t.match((await n1.ctl(['host', 'show', 'n3'])).stdout, /Restart: +n3xd was stopped .*fail over if it is not back by/);
   t.match((await n1.ctl(['host', 'list'])).stdout, /^n3 +restarting/m);
   await until('it was away for long enough', 60_000, async () => performance.now() - stoppedAt >= DOWN_MS);
   t.ok((await processOf(pid)) && !(await isFrozen(pid)), 'it runs without n3xd');

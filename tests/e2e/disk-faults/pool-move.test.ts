@@ -124,8 +124,8 @@ await t.test('the target fills halfway', async (t) => {
     await tool('sh', '-c', 'fallocate -l "$1" "$0" || :', filler, String(bfree * bsize - leftMib * MIB));
   };
   const moved = ctl(desk, 'volume move db/data --pool hdd --wait');
-  // The pool has passed the check of its room by now.
-  await watch.event();
+  // The pool has passed the check of its room by now. Older versions of QEMU pause for the start of a job.
+  while (!['STOP', 'JOB_STATUS_CHANGE'].includes((await watch.event()).event));
   await host.kill('SIGSTOP');
   await fill(4);
   await host.kill('SIGCONT');

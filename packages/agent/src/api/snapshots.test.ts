@@ -61,3 +61,15 @@ t.test('a restore with the build needs the rights for that build', async (t) => 
   t.equal((await restore(true)).at('error.details.action'), 'vm.privileged');
   t.match((await restore(false)).json, { snapshot: { name: 'old' }, replaced: [{ name: 'data', by: 'restore' }] });
 });
+
+t.test('a restore with the build names the hardware that returns', async (t) => {
+  const lab = await guarded(t);
+  const data = withData(lab);
+  const source = { kind: 'inline', volumes: [{ name: 'data', sizeMib: 64 }] } as const;
+  data.vm('blog.db', ['data'], { source, memoryMib: 256 });
+  data.snapshot('blog.db', 'old');
+  t.equal((await lab.root('POST', '/v1/vms/blog.db/spec', { spec: { source, memoryMib: 320 } })).status, 200);
+  data.stop('blog.db');
+  const { json } = await lab.root('POST', '/v1/vms/blog.db/restore', { withBuild: true });
+  t.match(json, { notes: [/^these settings return to those of the snapshot: memory$/] });
+});

@@ -8,6 +8,7 @@ import type { BackupSchedule } from '../model/backup/backup-schedule.ts';
 import { claimedDevices, sharesOf } from '../model/device/device-uses.ts';
 import type { Note } from '../model/note.ts';
 import type { VmSet } from '../model/set/vm-set.ts';
+import { ROOT_VOLUME } from '../model/vm/boot-limits.ts';
 import { bootOf, type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 import { dataPlacesText, unsavedText } from '../model/volume/data-place-text.ts';
@@ -82,10 +83,13 @@ function excludedNotes(volumes: readonly { readonly name: string }[], text: (vol
 export function exclusionNotes(before: Vm | VmSet | undefined, after: Vm | VmSet | undefined): Note[] {
   if (after?.kind !== 'vm') return [];
   const known = before?.kind === 'vm' ? vmVolumes(before).filter(isExcluded) : [];
+  const added = vmVolumes(after).filter((one) => isExcluded(one) && !known.some(({ uid }) => uid === one.uid));
+  const losesSystem = bootOf(after.spec.source) !== undefined && added.some(({ name }) => name === ROOT_VOLUME);
+  const boot = losesSystem ? ', and a restored VM has no system to boot' : '';
   return excludedNotes(
-    vmVolumes(after).filter((one) => isExcluded(one) && !known.some(({ uid }) => uid === one.uid)),
+    added,
     (volumes) =>
-      `new backups of ${after.name} exclude ${volumes}: after the loss of its disk or host, no backup brings that data back`,
+      `new backups of ${after.name} exclude ${volumes}: after the loss of its disk or host, no backup brings that data back${boot}`,
   );
 }
 

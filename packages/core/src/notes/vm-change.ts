@@ -209,6 +209,15 @@ export function returningKeyNotes(name: string, present: VmSpec | undefined, ear
   return [{ code: 'KeysReturn', message }];
 }
 
+/** A user who restores a snapshot thinks of the data, and may not expect its memory or its ports. */
+export function restoredHardwareNotes(before: Vm, after: Vm | undefined): Note[] {
+  const causes = after === undefined ? [] : buildCauses(before.spec, after.spec);
+  if (causes.length === 0) return [];
+  return [
+    { code: 'SettingsRolledBack', message: `these settings return to those of the snapshot: ${causesText(causes)}` },
+  ];
+}
+
 /** What else changes when a VM or a set goes back to an earlier build. `state` has the change, unless it is `coming`. */
 export function rollbackNotes(state: ClusterState, before: Vm | VmSet | undefined, coming?: Vm): Note[] {
   const after = before && (coming ?? state.table(before.kind).get(before.name));

@@ -18,7 +18,7 @@ import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { snapshotGapNotes } from '@n3x/core/notes/backup-gaps';
 import { endedSince } from '@n3x/core/notes/protections';
 import { laterVolumeNotes, rolledBackFor, stopNotes } from '@n3x/core/notes/restore';
-import { rollbackNotes } from '@n3x/core/notes/vm-change';
+import { restoredHardwareNotes, rollbackNotes } from '@n3x/core/notes/vm-change';
 import type { Caller } from '../../access/caller.ts';
 import { replacedViews, snapshotsOfVm, snapshotView } from '../../views/snapshot-view.ts';
 import { vmView } from '../../views/views.ts';
@@ -196,6 +196,7 @@ async function restoreVm(call: Call<'restoreVm'>): Promise<RouteResult<'restoreV
   const coming = stops.length > 0 && withBuild ? rolledBackFor(state, vm, snapshot) : undefined;
   const notes = [
     ...stops,
+    ...restoredHardwareNotes(vm, coming ?? call.stateNow().vm(name)),
     ...rollbackNotes(call.stateNow(), vm, coming),
     ...laterVolumeNotes(vm, snapshot),
     ...snapshotGapNotes(vm),

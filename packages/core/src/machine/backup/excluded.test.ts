@@ -2,8 +2,8 @@ import t from 'tap';
 import { volumeChanges } from '../../collection/described.ts';
 import { nextStep } from '../../host/backups/steps.ts';
 import type { Manifest } from '../../model/backup/backup-job.ts';
-import { vmVolumes } from '../../model/vm/vm.ts';
-import { emptyVolumeNotes, savedGapNotes } from '../../notes/backup-gaps.ts';
+import { vmSpecSchema, vmVolumes } from '../../model/vm/vm.ts';
+import { emptyVolumeNotes, exclusionNotes, savedGapNotes } from '../../notes/backup-gaps.ts';
 import { notesOn } from '../../notes/notes.ts';
 import type { Command } from '../command.ts';
 import { MirrorLab, there } from '../mirror/test-cluster.ts';
@@ -112,6 +112,17 @@ t.test('a file sets and ends the exclusion, and its plan tells of a new one', as
   lab.run({ type: 'volumeSet', uid: lab.uid(1), changes: { backup: false } });
   t.match(notesOn(lab.state, before, lab.db)[0]?.message, /^new backups of db exclude the volume log:/);
   t.strictSame(notesOn(lab.state, lab.db, lab.db), []);
+});
+
+t.test('the note on an excluded boot disk says that a restore does not boot', async (t) => {
+  const { db } = new Lab();
+  const spec = vmSpecSchema.parse({ source: { kind: 'inline', boot: {}, volumes: [{ name: 'root', sizeMib: 64 }] } });
+  const noteFor = (name: string) => {
+    const volumes = db.volumes?.slice(0, 1).map((one) => ({ ...one, name, protection: { backup: false as const } }));
+    return exclusionNotes(undefined, { ...db, spec, volumes })[0]?.message;
+  };
+  t.match(noteFor('root'), /no system to boot$/);
+  t.match(noteFor('media'), /brings that data back$/);
 });
 
 t.test('a new VM gets the notes, and an empty volume of the real size that stays excluded', async (t) => {

@@ -49,7 +49,8 @@ export async function subjectOf(shown: VmView, when?: string): Promise<Subject> 
   const { name, memberOf } = shown;
   if (memberOf === undefined) {
     const vm = asWanted(await presentVm(shown));
-    return { name, generation: vm.generation, spec: vm.spec, vm, when };
+    // It may have been stopped since the form was opened.
+    return { name, generation: vm.generation, spec: vm.spec, vm, when: vm.power === 'running' ? when : undefined };
   }
   const { generation, template } = await call('getSet', { params: { name: memberOf.set } });
   return { name: memberOf.set, generation, spec: template };
