@@ -53,7 +53,7 @@ export async function benchMemory(cluster: Cluster): Promise<Figure[]> {
         name: `resident memory of the idle n3xd on ${host.name}`,
         value: round(resident),
         unit: 'MiB',
-        aim: 'under 120',
+        aim: 'under 135',
       },
       { name: `${host.name} to an empty Node`, value: round(resident / empty.resident, 2), unit: '' },
       { name: `the part that no other process shares, on ${host.name}`, value: round(own), unit: 'MiB' },

@@ -1,6 +1,6 @@
 /**
  * The flags of V8 for n3xd. They are set here and not on the command line, so that they hold however n3xd is started.
- * docs/internals/decisions/own-streams.md has what each one buys.
+ * docs/internals/decisions/daemon-tuning.md has what each one buys.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
