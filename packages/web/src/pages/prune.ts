@@ -1,5 +1,5 @@
 /** `volume prune`: the button that deletes replaced volumes. */
-import { awaitsRestore, isPrunable } from '@n3x/cli/sdk/requests/prunable';
+import { awaitsRestore, isPrunable } from '@n3x/cli/sdk/texts/prunable';
 import { call, LOCAL } from '../api/client.ts';
 import { useRead } from '../live/reading.ts';
 import { action } from '../parts/action.ts';

@@ -1,6 +1,7 @@
 /** The volumes: where the data is. */
-import { isPrunable } from '@n3x/cli/sdk/requests/prunable';
+
 import { mirrorState } from '@n3x/cli/sdk/texts/mirror-text';
+import { isPrunable } from '@n3x/cli/sdk/texts/prunable';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';

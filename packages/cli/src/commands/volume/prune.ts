@@ -7,7 +7,7 @@ import { reportOf } from '../../output/error-report.ts';
 import { ExitWith } from '../../output/exit-codes.ts';
 import { replacedText } from '../../output/replica-text.ts';
 import { usedText } from '../../output/volume-text.ts';
-import { awaitsRestore, isPrunable } from '../../sdk/requests/prunable.ts';
+import { awaitsRestore, isPrunable } from '../../sdk/texts/prunable.ts';
 import { concernsOneVm } from '../../verbs/several.ts';
 import { projectOfVolume } from '../../verbs/volume-reference.ts';
 import { waitUntilGone } from '../../wait/gone-wait.ts';
