@@ -165,6 +165,55 @@ t.test('a peer that asks without reading is cut off', async (t) => {
   t.pass();
 });
 
+t.test('busy streams take turns on a full connection', async (t) => {
+  const { open, nearSecured } = await connected(t);
+  const pairs = [await open(), await open()];
+  const { send } = nearSecured();
+  const arrived = [0, 0];
+  // Each frame finds the connection full.
+  nearSecured().send = (frame) => send(frame) && false;
+  for (const [number, [sender, reader]] of pairs.entries()) {
+    reader.addEventListener('message', ({ data }) => {
+      arrived[number] = (arrived[number] ?? 0) + data.byteLength;
+    });
+    sender.writableNeedsDrain = true;
+    new StreamWriter(sender, 'control', none).write(Buffer.alloc(6 * SLICE_BYTES));
+  }
+  for (let drains = 0; drains < 4; drains++) {
+    nearSecured().dispatchEvent(new Event('drain'));
+    await Promise.resolve().then(none);
+  }
+  await until('both have sent', () => arrived.every((bytes) => bytes > 0));
+  t.pass();
+});
+
+t.test('an answer that comes with the negotiation is not lost', async (t) => {
+  const { connection, far } = await connected(t);
+  await far.handle('/early', (stream) => void new StreamDuplex(stream).end('hello'));
+  t.equal(String(await buffer(new StreamDuplex(await connection.newStream('/early')))), 'hello');
+});
+
+t.test('a frame for a closing connection is dropped', async (t) => {
+  const { connection, nearSecured } = await connected(t);
+  const closing = connection.close();
+  await until('it is closing', () => connection.status !== 'open');
+  t.equal(nearSecured().send(Buffer.alloc(12)), false);
+  await closing;
+});
+
+for (const [what, header] of Object.entries({
+  'a frame of 4 GiB': '0000000000000063ffffffff',
+  "the peer's goAway": '000300000000000000000000',
+})) {
+  t.test(`${what} ends the connection`, async (t) => {
+    const { far, open, nearSecured } = await connected(t);
+    await open();
+    for (const byte of Buffer.from(header, 'hex')) nearSecured().send(Buffer.of(byte));
+    await until('the connection has ended', () => far.getConnections().length === 0);
+    t.pass();
+  });
+}
+
 t.test('many streams may come with the end of the handshake', async (t) => {
   const { connection } = await connected(t);
   const streams = await Promise.all(Array.from({ length: 20 }, () => connection.newStream('/test')));

@@ -1,6 +1,7 @@
 /** libp2p's yamux, with the limits of n3x. */
 import { yamux } from '@chainsafe/libp2p-yamux';
-import type { MessageStream, StreamMuxerFactory } from '@libp2p/interface';
+import type { MessageStream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface';
+import { asError } from './error-text.ts';
 
 /** Maximum amount of unread data in transit on a stream, in bytes. */
 const WINDOW_BYTES_MAX = 1024 * 1024;
@@ -9,29 +10,64 @@ const EARLY_STREAMS_MAX = 1_000;
 /** Limits of the frames that wait for a full connection. A peer could ask for answers without reading them. */
 const BACKLOG_FRAMES_MAX = 16_384;
 const BACKLOG_BYTES_MAX = 64 * 1024 * 1024;
+/** A frame's header (https://github.com/hashicorp/yamux/blob/master/spec.md#framing). Only data frames have a body. */
+const HEADER = { bytes: 12, typeAt: 1, lengthAt: 8, dataType: 0 };
 
 export function yamuxMuxer(): StreamMuxerFactory {
   const library = yamux({
     maxEarlyStreams: EARLY_STREAMS_MAX,
     streamOptions: { maxStreamWindowSize: WINDOW_BYTES_MAX },
   })();
-  return {
-    protocol: library.protocol,
-    createStreamMuxer: (connection) => library.createStreamMuxer(guarded(connection)),
+  const createStreamMuxer = (connection: MessageStream): StreamMuxer => {
+    guardSending(connection);
+    refuseLargeFrames(connection);
+    const muxer = library.createStreamMuxer(connection);
+    // Streams write in this order when a full connection has room again, and the first one may fill it. So they take turns.
+    connection.addEventListener('drain', () => muxer.streams.push(...muxer.streams.splice(0, 1)));
+    // After the peer's `goAway`, libp2p would keep offering a connection that can have no streams.
+    connection.addEventListener('message', () => {
+      if (muxer.status === 'closed') connection.close().catch((error: unknown) => connection.abort(asError(error)));
+    });
+    return muxer;
   };
+  return { protocol: library.protocol, createStreamMuxer };
 }
 
-function guarded(connection: MessageStream): MessageStream {
+/** Limits what waits to be sent, and makes sending on a closed connection harmless. */
+function guardSending(connection: MessageStream): void {
   const send = connection.send.bind(connection);
   let backlog = 0;
   connection.maxWriteBufferLength = BACKLOG_BYTES_MAX;
   connection.send = (frame) => {
-    // yamux sends a stream's first frame from a microtask. On a closed connection, that would throw and end the process.
-    if (connection.status !== 'open') return false;
     backlog = connection.writableNeedsDrain ? backlog + 1 : 0;
-    if (backlog < BACKLOG_FRAMES_MAX) return send(frame);
-    connection.abort(new Error('the peer reads nothing'));
-    return false;
+    if (backlog === BACKLOG_FRAMES_MAX) connection.abort(new Error('the peer reads nothing'));
+    try {
+      return send(frame);
+    } catch {
+      // The connection is closing, and its streams learn that from its end. yamux also sends from microtasks, where
+      // an exception would end the process.
+      return false;
+    }
   };
-  return connection;
+}
+
+/** Ends the connection when a frame announces more than a window. yamux would first buffer all of it, up to 4 GiB. */
+function refuseLargeFrames(connection: MessageStream): void {
+  const header = Buffer.alloc(HEADER.bytes);
+  let headerBytes = 0;
+  let bodyBytesLeft = 0;
+  connection.addEventListener('message', ({ data }) => {
+    let at = bodyBytesLeft;
+    while (at < data.byteLength) {
+      const part = data.subarray(at, Math.min(data.byteLength, at + HEADER.bytes - headerBytes));
+      header.set(part, headerBytes);
+      at += part.length;
+      headerBytes = (headerBytes + part.length) % HEADER.bytes;
+      if (headerBytes > 0 || header[HEADER.typeAt] !== HEADER.dataType) continue;
+      const length = header.readUInt32BE(HEADER.lengthAt);
+      if (length > WINDOW_BYTES_MAX) return connection.abort(new Error('a frame exceeds the window of its stream'));
+      at += length;
+    }
+    bodyBytesLeft = at - data.byteLength;
+  });
 }

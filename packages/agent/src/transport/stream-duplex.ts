@@ -27,7 +27,8 @@ export class StreamDuplex extends Duplex {
     // A peer can reset a stream at any time, also before its owner listens. That must not end the daemon.
     this.on('error', () => undefined);
     if (stream.status === 'reset' || stream.status === 'aborted') this.destroy(new Error('the stream was reset'));
-    else if (stream.readableEnded) this.#end();
+    // Data that came with the negotiation is delivered in a microtask, and must precede the end.
+    else if (stream.readableEnded) queueMicrotask(() => this.#end());
   }
 
   override _read(): void {
