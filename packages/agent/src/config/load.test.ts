@@ -192,16 +192,16 @@ t.test('a reload reports which keys it applies and which need a restart', async 
   const before = loaded('name = "a"\n');
   t.same(reloadable(before, before), { applied: [], needRestart: [] });
   const after = loaded(
-    'name = "b"\nlabels = {x = "y"}\n[log]\nlevel = "debug"\nformat = "pretty"\n[reserve]\nvcpu = 1\n',
+    'name = "b"\nlabels = {x = "y"}\n[log]\nlevel = "debug"\nformat = "pretty"\n[reserve]\nvcpu = 1\n[metrics]\nhistory = false\n',
   );
   t.same(reloadable(before, after), {
     applied: ['labels', 'reserve.vcpu', 'log.level'],
-    needRestart: ['name', 'log.format'],
+    needRestart: ['name', 'metrics.history', 'log.format'],
   });
   const inForce = takeOver(before, after);
   t.same(
     reloadable(inForce, after),
-    { applied: [], needRestart: ['name', 'log.format'] },
+    { applied: [], needRestart: ['name', 'metrics.history', 'log.format'] },
     'a pending key stays pending',
   );
   t.same(inForce.config.settings.labels, { x: 'y' });

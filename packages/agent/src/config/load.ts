@@ -163,7 +163,7 @@ export function takeOver(old: LoadedConfig, next: LoadedConfig): LoadedConfig {
     reserve,
     overcommit,
     cost,
-    metrics: next.values.metrics,
+    metrics: { ...next.values.metrics, history: old.values.metrics.history },
     volumes,
     nix,
     trace: next.values.trace,

@@ -1,7 +1,7 @@
 /** What a confined host may propose. Its own loop checks this to give an answer, and the other hosts to enforce it. */
 import { ERROR_CODES } from '../base/errors.ts';
 import type { Command, Proposal } from '../machine/command.ts';
-import { digestOf } from '../machine/command-digest.ts';
+import { isDigestOf } from '../machine/command-digest.ts';
 import { needsOf } from '../machine/command-needs.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import { recordHash } from '../machine/state/record-hash.ts';
@@ -66,7 +66,7 @@ export function screenOwn(state: ClusterState, hostId: NodeId, asked: Asked): st
   if (host === undefined || host.removed !== undefined || !isConfined(state, hostId)) return given;
   // The first attempt took effect before this host was confined.
   const seen = state.request(given);
-  if (seen?.digest === digestOf(command)) return seen.result;
+  if (seen?.digest !== undefined && isDigestOf(seen.digest, command)) return seen.result;
   const whole = `${requestPrefix(hostId)}:${given}`;
   const requestId =
     whole.length <= REQUEST_ID_MAX ? whole : `${whole.slice(0, 48)}:${recordHash(given, {}).toString(36)}`;

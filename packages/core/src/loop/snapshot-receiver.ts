@@ -78,11 +78,6 @@ export class SnapshotReceiver {
     return { ack: this.#ack(chunk, staging.next), complete: staging };
   }
 
-  /** Forgets the last complete snapshot. The loop did not use it, so the sender has to start again. */
-  discard(): void {
-    this.#completed = null;
-  }
-
   #ack(chunk: SnapshotChunk, next: number): SnapshotAck {
     return { type: 'snapshotAck', index: chunk.snapshot.index, term: chunk.term, next };
   }

@@ -242,6 +242,10 @@ t.test(
     const vm = (uid: string): Command => ({ type: 'vmCreate', name: 'web', uid, spec: sampleSpec(), power: 'running' });
     ask(vm('drawn once'), 'vm');
     t.match(ask(vm('drawn again'), 'vm'), { result: { ok: true, changed: true } }, 'a retry draws another uid');
+    const remove = (uid: string) => ask({ type: 'volumeDelete', uid }, 'volume').result;
+    const first = remove('v1-0');
+    t.strictSame(remove('v1-0'), first);
+    t.match(remove('v2-0'), { error: { code: 'N3X_CONFLICT' } }, 'another volume is another change');
     t.end();
   },
 );

@@ -12,13 +12,14 @@
 import { ERROR_CODES } from '../base/errors.ts';
 import type { LogIndex, Term } from '../raft/types.ts';
 import { COMMAND_FORMATS, type Command, type Proposal } from './command.ts';
-import { digestOf, usedTwice } from './command-digest.ts';
+import { digestOf, digestWithoutUid, isDigestOf, usedTwice } from './command-digest.ts';
 import type { CommandResult } from './command-result.ts';
 import { guarded } from './deletion/guard.ts';
 import { settleDevices } from './device/claims.ts';
 import { applyFollowed } from './follow/requests.ts';
 import { type FormatRange, reads } from './format-range.ts';
 import { addCatalogueImages } from './image/image.ts';
+import { inForce } from './in-force.ts';
 import type { Entry, Rule } from './kind.ts';
 import { KINDS } from './kinds.ts';
 import { settleStreams } from './move/stream.ts';
@@ -89,9 +90,9 @@ export function applyProposal(
   state.advance(index);
   const seen = state.request(requestId);
   // Only commands of users are compared: a script may reuse a request id by mistake, hosts and the leader never do.
-  const digest = by === undefined ? undefined : digestOf(command);
+  const digest = by && (inForce(state, 8) ? digestOf(command) : digestWithoutUid(command));
   if (seen !== undefined) {
-    const isAnother = digest !== undefined && seen.digest !== undefined && seen.digest !== digest;
+    const isAnother = digest !== undefined && seen.digest !== undefined && !isDigestOf(seen.digest, command);
     return {
       type: 'applied',
       result: isAnother ? usedTwice(requestId, index) : seen.result,

@@ -4,8 +4,22 @@ import type { Command } from './command.ts';
 import type { CommandResult } from './command-result.ts';
 import { recordHash } from './state/record-hash.ts';
 
-/** Equal for all retries of a command. The uid is left out, since every retry draws a new one. */
+/**
+ * Returns a hash that is equal for all retries of a command. A volume's uid says what the command changes, so it counts.
+ * A restore is the exception: its retry finds another volume under the same name.
+ */
 export function digestOf(command: Command): number {
+  const namesVolume = command.type.startsWith('volume') && command.type !== 'volumeRestore';
+  return namesVolume ? recordHash(command.type, command) : digestWithoutUid(command);
+}
+
+/** Whether a stored digest is that of `command`, by the rule of any command format. */
+export function isDigestOf(digest: number, command: Command): boolean {
+  return digest === digestOf(command) || digest === digestWithoutUid(command);
+}
+
+/** The digest of all commands before format 8. It leaves out the uid, because each retry of a creation draws a new one. */
+export function digestWithoutUid(command: Command): number {
   if (command.type === 'collectionApply') return command.request;
   // Every retry encrypts a secret again. The host that takes the request compares the values.
   if ('draft' in command) return recordHash(command.type, { ...command, draft: undefined });
